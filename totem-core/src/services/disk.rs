@@ -93,6 +93,11 @@ impl Disk {
         self.stored
     }
 
+    /// The position after the pending writes.
+    pub(super) fn written(&self) -> Position {
+        self.pending.back().map_or(self.stored, |write| write.commit.history.at)
+    }
+
     pub(super) fn is_used(&self) -> bool {
         self.is_used
     }

@@ -92,6 +92,7 @@
 //! - A lock holder was fenced: call [`Services::handle_fenced`], so that nobody waits for its lease.
 
 mod agreement;
+mod announcements;
 mod backup;
 mod bounds;
 mod checkpoints;

@@ -1,5 +1,6 @@
 //! The requests of this member: each is carried out once, in order, and ends in one of three ways. [SV-1.3]
 
+use super::announcements::{self, Preparation};
 use super::bounds;
 use super::leaving::Leaving;
 use super::ledger::{Answer, Change, Claim, Command, Effect, Hold, UNSEEN, Verdict};
@@ -9,6 +10,7 @@ use super::request::{Operation, What};
 use super::{Event, Holder, Outcome, Output, Position, Refusal, Request, RequestId, Services, Session};
 use super::{Standing, Taken, Token};
 use crate::ring::Guarantee;
+use crate::wire::NodeId;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -30,6 +32,18 @@ struct Pending {
     since: Duration,
     /// Its user does not wait for an answer any more.
     abandoned: bool,
+    preparation: Preparation,
+}
+
+impl Pending {
+    fn new(id: RequestId, request: Request, since: Duration) -> Self {
+        Self { id, request, number: None, since, abandoned: false, preparation: Preparation::Nothing }
+    }
+
+    /// One that no user waits for.
+    fn quiet(id: RequestId, request: Request, since: Duration) -> Self {
+        Self { abandoned: true, ..Self::new(id, request, since) }
+    }
 }
 
 /// What a request holds or waits for: a lock, or a message.
@@ -70,11 +84,6 @@ impl Requests {
         self.next_timeout
     }
 
-    /// The requests in flight, and the first unsent one.
-    pub(super) fn sent_and_next(&self) -> impl Iterator<Item = &Request> {
-        self.pending.iter().take(self.in_flight + 1).map(|it| &it.request)
-    }
-
     /// The requests that have waited at least so long to be sent.
     pub(super) fn unsent_for(&self, wait: Duration, now: Duration) -> impl Iterator<Item = &Request> {
         let unsent = self.pending.iter().skip(self.in_flight);
@@ -94,6 +103,12 @@ impl Requests {
         }
         self.in_flight += 1;
         self.bytes_in_flight += pending.request.size();
+    }
+
+    fn insert_quietly(&mut self, place: usize, request: Request, since: Duration) {
+        debug_assert!(place >= self.in_flight, "an unsent request precedes a numbered one");
+        self.last_id += 1;
+        self.pending.insert(place, Pending::quiet(RequestId(self.last_id), request, since));
     }
 
     fn forget(&mut self, id: RequestId) {
@@ -146,7 +161,7 @@ impl Services {
             let ends = self.now.saturating_add(self.config.patience);
             self.requests.next_timeout.get_or_insert(ends);
         }
-        self.requests.pending.push_back(Pending { id, request, number: None, since: self.now, abandoned: false });
+        self.requests.pending.push_back(Pending::new(id, request, self.now));
         self.send_pending();
         id
     }
@@ -160,7 +175,7 @@ impl Services {
         }
         self.requests.last_id += 1;
         let id = RequestId(self.requests.last_id);
-        self.requests.pending.push_back(Pending { id, request, number: None, since: self.now, abandoned: true });
+        self.requests.pending.push_back(Pending::quiet(id, request, self.now));
         self.send_pending();
     }
 
@@ -278,8 +293,14 @@ impl Services {
                 }
                 self.precede_leave(session);
             }
+            let prepared = match self.vote_to_announce(&self.requests.pending[place].request) {
+                // Each step needs the commit of the one before.
+                Some(_) if place > 0 && self.requests.pending[place].preparation != Preparation::Nothing => return,
+                Some(node) => self.precede_voter_change(place, node),
+                None => Ok(()),
+            };
             let Pending { request, since, .. } = &self.requests.pending[place];
-            match self.has_space(request, *since, (place, self.requests.bytes_in_flight)) {
+            match prepared.and_then(|()| self.has_space(request, *since, (place, self.requests.bytes_in_flight))) {
                 Ok(true) => {}
                 Ok(false) => return self.await_space(),
                 Err(refusal) => {
@@ -309,9 +330,31 @@ impl Services {
             request.state_name().and_then(|it| replica.copies.record_initial(it, session, &replica.ledger.map));
         if let Some(request) = record {
             *last_id += 1;
-            let record = Pending { id: RequestId(*last_id), request, number: None, since: *since, abandoned: true };
+            let record = Pending::quiet(RequestId(*last_id), request, *since);
             pending.insert(place, record);
         }
+    }
+
+    /// Queues the next step of the [announcement](announcements) before a change of this node's vote, if one is left.
+    fn precede_voter_change(&mut self, place: usize, node: NodeId) -> Result<(), Refusal> {
+        let Pending { since, preparation, .. } = self.requests.pending[place];
+        match preparation {
+            _ if !self.config.durable => return Err(announcements::no_storage()),
+            Preparation::Nothing => {
+                self.requests.pending[place].preparation = Preparation::Barrier;
+                self.requests.insert_quietly(place, Request::current(), since);
+            }
+            Preparation::Barrier => {
+                self.requests.pending[place].preparation = Preparation::Announcement;
+                // The withdrawal stays queued if the change times out.
+                let [announcement, withdrawal] = announcements::announce_and_withdraw(self.me, node);
+                self.requests.insert_quietly(place + 1, withdrawal, since);
+                self.requests.insert_quietly(place, announcement, since);
+            }
+            Preparation::Announcement if self.has_announced(node) => {}
+            Preparation::Announcement => return Err(announcements::not_announced()),
+        }
+        Ok(())
     }
 
     /// Queues the next part of the session's end before the request to leave, which is the first.
@@ -323,7 +366,7 @@ impl Services {
         }
         for request in part {
             *last_id += 1;
-            pending.push_front(Pending { id: RequestId(*last_id), request, number: None, since, abandoned: true });
+            pending.push_front(Pending::quiet(RequestId(*last_id), request, since));
         }
     }
 
@@ -345,7 +388,10 @@ impl Services {
         let operation = match &pending.request.what {
             What::Operation(Operation::Voter { node, votes, .. }) => {
                 // Waiting would hold up later requests. So one that is too early names no change, and is refused.
-                let after = self.committed_voter_change().unwrap_or(Position { ring: u64::MAX, number: u64::MAX });
+                // The same goes for one that is resent to other voters than it was prepared for.
+                let is_prepared = self.vote_to_announce(&pending.request).is_none_or(|it| self.has_announced(it));
+                let after = self.committed_voter_change().filter(|_| is_prepared);
+                let after = after.unwrap_or(Position { ring: u64::MAX, number: u64::MAX });
                 Operation::Voter { node: *node, votes: *votes, after }
             }
             What::Operation(operation) => operation.clone(),
@@ -444,7 +490,7 @@ impl Services {
             interest.number = None;
             if !asked.contains(id) {
                 let request = interest.request.clone();
-                again.push_back(Pending { id: *id, request, number: None, since: self.now, abandoned: true });
+                again.push_back(Pending::quiet(*id, request, self.now));
             }
         }
         requests.pending = again;
@@ -517,6 +563,7 @@ impl Services {
     fn give_up(&mut self, hopeless: impl Fn(&Pending, Duration) -> bool, refusal: &Refusal) {
         let mut answers = Vec::new();
         let now = self.now;
+        let blames_disks = *refusal == Refusal::TimedOut && self.is_open() && self.waits_for_disks();
         self.requests.pending.retain_mut(|pending| {
             if pending.abandoned || pending.request.waits() || !hopeless(pending, now) {
                 return true;
@@ -524,7 +571,10 @@ impl Services {
             // what was sent keeps its place: the numbers of a session have no gaps
             pending.abandoned = true;
             let sent = pending.number.is_some();
-            answers.push((pending.id, if sent { Outcome::Unknown } else { Outcome::Refused(refusal.clone()) }));
+            let waits_for_disks =
+                blames_disks && matches!(pending.request.what, What::Operation(Operation::Voter { .. }));
+            let refusal = if waits_for_disks { announcements::not_stored() } else { refusal.clone() };
+            answers.push((pending.id, if sent { Outcome::Unknown } else { Outcome::Refused(refusal) }));
             sent
         });
         for (id, outcome) in answers {

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// What a member says beside its `Hello`.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Details {
     pub(super) cluster: Option<ClusterId>,
     /// Its share of the identity, if the cluster is bootstrapped now.
@@ -39,8 +39,8 @@ pub(super) struct Details {
     pub(super) leases: Option<KnownLeases>,
     /// One of its states has replayed commands to another result.
     pub(super) replay_differs: bool,
-    /// A member without a vote was in its replica's last view, and is absent. That one may have got a vote since.
-    pub(super) lacks_non_voter: bool,
+    /// The nodes whose votes were about to change when its replica ended.
+    pub(super) announced: BTreeSet<NodeId>,
 }
 
 /// What a member's replica says about leases that others may have forgotten. [SV-12.16]
@@ -73,7 +73,7 @@ impl Wire for Details {
         ((self.cluster, self.nonce), (self.unverified, self.damaged)).put(out);
         ((self.diverged, self.slow), (self.existing, self.state_version)).put(out);
         ((self.provenance, self.restored), (self.leases, self.replay_differs)).put(out);
-        self.lacks_non_voter.put(out);
+        self.announced.put(out);
     }
 
     fn take(from: &mut Bytes) -> Result<Self, Malformed> {
@@ -83,7 +83,7 @@ impl Wire for Details {
         let is_older = from.is_empty();
         let (provenance, restored) = if is_older { (None, false) } else { Wire::take(from)? };
         let (leases, replay_differs) = if from.is_empty() { (None, false) } else { Wire::take(from)? };
-        let lacks_non_voter = !from.is_empty() && Wire::take(from)?;
+        let announced = if from.is_empty() { BTreeSet::new() } else { Wire::take(from)? };
         Ok(Self {
             cluster,
             nonce,
@@ -98,7 +98,7 @@ impl Wire for Details {
             is_older,
             leases,
             replay_differs,
-            lacks_non_voter,
+            announced,
         })
     }
 }
@@ -176,7 +176,7 @@ impl Screening {
     /// A member whose restore is incomplete belongs to the cluster that others have begun with the same backup.
     fn assign_restored(&mut self, hellos: &mut Hellos) {
         let begun = self.details.iter().filter(|(_, details)| !details.restored);
-        let begun: Vec<_> = begun.map(|(node, details)| (*details, hellos[node].history)).collect();
+        let begun: Vec<_> = begun.map(|(node, details)| (details.clone(), hellos[node].history)).collect();
         for (node, own) in self.details.iter_mut().filter(|(_, own)| own.is_restoring()) {
             let related =
                 begun.iter().filter(|(other, _)| other.backup() == own.backup() || other.cluster == own.cluster);
@@ -324,18 +324,13 @@ impl Screening {
         let lost = count(&|hello, details| details.damaged || !(has_history(hello) || details.unverified.is_some()));
         let any = |test: fn(&Details) -> bool| self.details.values().any(test);
         let waits_for_all = best.remember && present < best.voters.len();
-        // Half of the voters and a new one are a majority, which the other half may not have heard of.
-        let may_have_grown = best.remember
-            && lost * 2 >= best.voters.len()
-            && self.details.values().all(|details| details.leases.is_some())
-            && any(|details| details.lacks_non_voter);
         if present < needed {
             Some(Primary::NoMajority { present, needed })
         } else if best.remember && lost >= needed && any(|details| details.damaged) {
             // These may have been the only ones that had stored some change.
             Some(Primary::Damaged { lost, voters: best.voters.len() })
         } else if (waits_for_all && any(|details| details.damaged || details.unverified.is_some()))
-            || may_have_grown
+            || !self.undecided_votes(hellos, best).is_empty()
             || (lost == present && any(|details| details.existing))
         {
             Some(Primary::NoMemory { remember, needed })
@@ -344,13 +339,29 @@ impl Screening {
         }
     }
 
+    /// The nodes whose votes the lost half of the voters may have changed without the other half. [SV-19] rule 8
+    fn undecided_votes(&self, hellos: &Hellos, best: &Hello) -> BTreeSet<NodeId> {
+        let has_copy = |node: &NodeId| hellos.contains_key(node) && self.has_copy(hellos, *node);
+        let lost = best.voters.iter().filter(|node| hellos.contains_key(node) && !has_copy(node)).count();
+        // Older releases do not know this rule, and all members must conclude the same.
+        let applies = best.remember && self.details.values().all(|details| details.leases.is_some());
+        if !applies || lost * 2 != best.voters.len() {
+            return BTreeSet::new();
+        }
+        // A copy with other voters is older than the best one, which knows what became of its announcements.
+        let witnesses = self.details.iter().filter(|(node, _)| has_copy(node) && hellos[*node].voters == best.voters);
+        let announced = witnesses.flat_map(|(_, details)| details.announced.iter().copied());
+        // The lost half is a majority without one of the others, or with a new voter. That one's copy would tell.
+        announced.filter(|node| best.voters.contains(node) == has_copy(node)).collect()
+    }
+
     /// Nobody else can know more. What is left of a damaged copy counts only if an administrator has decided so.
     fn use_unverified(&mut self, hellos: &mut Hellos, voters: &BTreeSet<NodeId>, decided: bool) {
         let identified =
             hellos.keys().filter(|node| self.has_copy(hellos, **node) && self.details[*node].cluster.is_some());
         let needs_identity = majority(voters, identified);
         for (node, hello) in hellos.iter_mut() {
-            let details = self.details[node];
+            let details = &self.details[node];
             let belongs = details.cluster.is_some() || !needs_identity;
             if details.unverified.is_some() && belongs && (decided || !details.damaged || !hello.remember) {
                 (hello.history, self.regrant) = (details.unverified, true);
@@ -383,7 +394,7 @@ mod tests {
     fn details_extend_those_of_release_0_4() {
         let old = [0, 7, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 1, 3, 0, 0, 0];
         let details = Details { nonce: 7, damaged: true, existing: true, state_version: 3, ..Details::default() };
-        assert_eq!(Details::decoded(old.to_vec().into()), Ok(Details { is_older: true, ..details }));
+        assert_eq!(Details::decoded(old.to_vec().into()), Ok(Details { is_older: true, ..details.clone() }));
         let details = Details { provenance: Some(Provenance::default()), restored: true, ..details };
         assert!(details.encoded().starts_with(&old));
         assert_eq!(Details::decoded(details.encoded().into()), Ok(details));

@@ -2,6 +2,7 @@
 //!
 //! A request is held back or refused before it is sent, so members of all releases apply the same changes.
 
+use super::announcements::ANNOUNCEMENT_PREFIX;
 use super::codec::wire;
 use super::extension::Extension;
 use super::initials::INITIAL_PREFIX;
@@ -146,10 +147,7 @@ impl Services {
             compacted: if self.can_compact() { capacity.saturating_sub(self.data_bytes()) } else { 0 },
             intact: disk.is_intact(),
             failing: disk.is_failing(),
-            queued: self.needs_overwrite()
-                || self.rewrite.prepares_overwrite()
-                || disk.is_restoring_file()
-                || self.gives_up_second_vote(),
+            queued: self.needs_overwrite() || self.rewrite.prepares_overwrite() || disk.is_restoring_file(),
             waiting: self.space.waiting,
         })
     }
@@ -204,6 +202,12 @@ impl Services {
         self.space.reports.get(node).filter(|report| report.run == run)
     }
 
+    /// Whether a majority of the voters is known to keep files.
+    pub(super) fn do_voters_report_space(&self) -> bool {
+        let voters = &self.replica.ledger.voters;
+        majority(voters, voters.iter().filter(|node| self.space_of(node).is_some()))
+    }
+
     pub(super) fn is_space_awaited(&self) -> bool {
         self.view.hellos().keys().filter_map(|node| self.space_of(node)).any(|report| report.waiting)
     }
@@ -228,7 +232,8 @@ impl Services {
                 && stored(node).is_some_and(|at| at >= ledger.voters_changed)
                 && self.space_of(node).is_some()
         };
-        majority(&ledger.voters, passing.clone()) || (ledger.voters.len() == 2 && passing.any(has_all))
+        majority(&ledger.voters, passing.clone())
+            || (ledger.voters.len() == 2 && passing.any(has_all) && !self.has_written_removal())
     }
 
     /// Whether no majority can spare a voter, so that space is kept for a second copy.
@@ -254,30 +259,11 @@ impl Services {
         self.is_open() && self.others_suffice(ahead, |report| report.intact)
     }
 
-    /// The voter that a request removes, if that leaves a single one.
-    fn removed_second_voter(&self, request: &Request) -> Option<NodeId> {
-        let What::Operation(Operation::Voter { node, votes: false, .. }) = request.what else { return None };
+    /// Whether this member may have reported that it has stored the announcement of a removal. The removal can then be
+    /// sent at any time, so its file may become the only one. Until then it may need an overwrite to store that.
+    fn has_written_removal(&self) -> bool {
         let voters = &self.replica.ledger.voters;
-        (voters.len() == 2 && voters.contains(&node)).then_some(node)
-    }
-
-    /// Whether this member is about to give up the second vote. The other voter must not rely on its file then, so it
-    /// takes a turn in the queue.
-    fn gives_up_second_vote(&self) -> bool {
-        self.replica.ledger.voters.len() == 2
-            && self.requests.sent_and_next().any(|request| self.removed_second_voter(request) == Some(self.me))
-    }
-
-    /// Whether a request removes one of two voters while the other may rely on its file for an overwrite.
-    fn removes_last_copy(&self, request: &Request) -> bool {
-        let Some(removed) = self.removed_second_voter(request) else { return false };
-        if removed == self.me && self.space.capacity.is_some() {
-            return self.space.queue.first() != Some(&self.me) || !self.space.sent.queued;
-        }
-        // This member's own report may still be in flight.
-        let report = |voter: &NodeId| if *voter == self.me { self.own_space() } else { self.space_of(voter).copied() };
-        let remaining = self.replica.ledger.voters.iter().filter(|voter| **voter != removed);
-        remaining.filter_map(report).any(|report| report.queued || !report.intact)
+        self.announcements().any(|(node, entry)| voters.contains(&node) && entry.version <= self.disk.written())
     }
 
     // ---- requests ----------------------------------------------------------------------------------------------
@@ -288,9 +274,6 @@ impl Services {
     /// It will not fit on the volumes of a majority.
     pub(super) fn has_space(&self, request: &Request, since: Duration, ahead: (usize, usize)) -> Result<bool, Refusal> {
         let Some(least) = self.space.reports.values().map(|report| report.free).min() else { return Ok(true) };
-        if self.removes_last_copy(request) {
-            return Ok(false);
-        }
         let (bytes, data) = ((request.size() + ahead.1 + (ahead.0 + 1) * REQUEST_OVERHEAD) as u64, self.data_bytes());
         let has_plenty = |report: &SpaceReport| report.free > report.capacity / 8 * 5;
         if least / 8 > data + bytes * self.view.hellos().len() as u64 && self.space.reports.values().all(has_plenty) {
@@ -403,8 +386,10 @@ fn affects_locks(request: &Request) -> bool {
     matches!(request.what, What::Release(_) | What::Operation(Operation::Lock { .. } | Operation::Leave))
 }
 
-/// Whether an entry records the progress of a job, a member, a state version, an initial value or a comparison.
+/// Whether an entry records the progress of a job, a member, a state version, an initial value, a comparison or a
+/// change of the voters.
 fn is_bookkeeping(key: &bytes::Bytes) -> bool {
-    let prefixes: [&[u8]; 5] = [b"\0member\0", b"\0version\0", INITIAL_PREFIX, REPORT_PREFIX, SENDER_PREFIX];
+    let prefixes: [&[u8]; 6] =
+        [b"\0member\0", b"\0version\0", INITIAL_PREFIX, REPORT_PREFIX, SENDER_PREFIX, ANNOUNCEMENT_PREFIX];
     jobs::is_progress(key) || prefixes.iter().any(|prefix| key.starts_with(prefix))
 }

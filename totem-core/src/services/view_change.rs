@@ -99,19 +99,10 @@ impl Services {
             provenance,
             restored,
             is_older: false,
-            lacks_non_voter: self.lacks_non_voter(),
+            announced: self.announcements().map(|(node, _)| node).collect(),
             replay_differs: self.replays.changed().next().is_some(),
             leases: Some(KnownLeases { ring: self.replica.history.at.ring, wait: self.replica.ledger.longest_wait() }),
         }
-    }
-
-    /// [SV-19] rule 8.
-    fn lacks_non_voter(&self) -> bool {
-        let ledger = &self.replica.ledger;
-        let mut last_view = ledger.sessions.iter().filter(|(_, state)| state.present).map(|(session, _)| session.node);
-        self.waits_for_disks()
-            && !self.status.is_damaged()
-            && last_view.any(|node| !ledger.voters.contains(&node) && !self.membership.contains(node))
     }
 
     /// Whether the replica is a restored backup that no view has used: each activation opens sessions.

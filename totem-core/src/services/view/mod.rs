@@ -96,7 +96,7 @@ impl ViewState {
     /// Leaves only the `Hello`s and histories that count. `None` unless all members have sent their details.
     pub(super) fn screen(&mut self, me: NodeId) -> Option<Screening> {
         let Phase::Exchanging(all) = &self.phase else { return None };
-        let all = all.iter().map(|(node, details)| Some((*node, (*details)?))).collect::<Option<_>>()?;
+        let all = all.iter().map(|(node, details)| Some((*node, details.clone()?))).collect::<Option<_>>()?;
         Some(Screening::of(me, &mut self.hellos, all))
     }
 

@@ -13,6 +13,7 @@ mod reads;
 mod states;
 mod storage;
 mod volumes;
+mod voters;
 mod world;
 
 use chaos::Report;

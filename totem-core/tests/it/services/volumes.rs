@@ -2,6 +2,7 @@
 
 use super::chaos::{Report, disturb, recover, work};
 use super::storage::bootstrapped;
+use super::voters::{change_without, hang, voters, with_non_voter};
 use super::world::{Tally, World, id};
 use super::{has, sweep_with, until_held};
 use bytes::Bytes;
@@ -9,11 +10,11 @@ use rand::RngExt;
 use testnet::{Driver, ms};
 use totem_core::services::{AttemptEnd, Batch, Context, Request, Restored, Retry, Snapshot, State};
 
-const VOLUME: usize = 200_000;
+pub(super) const VOLUME: usize = 200_000;
 /// A hundredth of it.
 const VALUE: usize = 2000;
 
-fn with_volumes(sizes: &[usize]) -> World {
+pub(super) fn with_volumes(sizes: &[usize]) -> World {
     bootstrapped(1, sizes.len(), |world| {
         (world.config.log, world.config.recall) = (64 << 20, 1 << 20);
         world.machines.iter_mut().zip(sizes).for_each(|(machine, size)| machine.disk.capacity = Some(*size));
@@ -21,7 +22,7 @@ fn with_volumes(sizes: &[usize]) -> World {
 }
 
 /// Whether a request is done or refused. Its outcome must be known.
-fn is_done(world: &mut World, request: Request) -> bool {
+pub(super) fn is_done(world: &mut World, request: Request) -> bool {
     let before = world.checker.answered;
     world.request(0, request);
     world.wait_for("an answer", ms(2), ms(2900), |world| world.checker.answered != before);
@@ -29,7 +30,7 @@ fn is_done(world: &mut World, request: Request) -> bool {
     world.checker.answered[0] > before[0]
 }
 
-fn put(world: &mut World, key: usize, size: usize) -> bool {
+pub(super) fn put(world: &mut World, key: usize, size: usize) -> bool {
     is_done(world, Request::write(Batch::new().put(key.to_string(), vec![1; size])))
 }
 
@@ -409,44 +410,85 @@ fn two_voters_lose_nothing_in_a_power_failure_during_an_overwrite() {
     }
 }
 
+/// Two voters, of which the first is overwriting its file.
+fn overwriting() -> World {
+    let mut world = shrunken(2);
+    world.write_ms = 20;
+    for step in 0.. {
+        assert!(step < 40_000);
+        if world.machines[0].disk.is_overwriting() {
+            break;
+        }
+        if step % 20 == 0 {
+            world.request(0, Request::current());
+        }
+        world.run(ms(1));
+    }
+    world
+}
+
+#[test]
+fn the_second_voter_keeps_its_vote_after_the_overwrite_of_the_first_has_failed() {
+    for sender in 0..2 {
+        let mut world = overwriting();
+        world.machines[0].disk.files.state.clear();
+        world.machines[0].disk.writes.clear();
+        hang(&mut world, 0);
+        let now = world.clock(0);
+        world.with(0, |services| services.handle_store_failed(now));
+        world.request(sender, Request::remove_voter(id(1)));
+        world.run(ms(2500));
+        assert_eq!(voters(&world, 1), 2);
+        world.machines[0].disk.writes.clear();
+        world.machines[0].disk.hangs_until = world.net.now;
+        restart_all(&mut world);
+        assert!(has(&world, 0, "49"));
+    }
+}
+
 #[test]
 fn the_second_voter_keeps_its_vote_until_the_first_has_overwritten_its_file() {
     for sender in 0..2 {
-        let mut world = shrunken(2);
-        world.write_ms = 20;
-        for step in 0.. {
-            assert!(step < 40_000);
-            if world.machines[0].disk.is_overwriting() {
-                break;
-            }
-            if step % 20 == 0 {
-                world.request(0, Request::current());
-            }
-            world.run(ms(1));
-        }
+        let mut world = overwriting();
         world.request(sender, Request::remove_voter(id(1)));
-        let voters = |world: &World| world.services(0).unwrap().voters().len();
-        world.wait_for("the removal", ms(1), ms(10_000), |world| voters(world) == 1);
+        world.wait_for("the removal", ms(1), ms(10_000), |world| voters(world, 0) == 1);
         assert!(!world.machines[0].disk.is_overwriting());
     }
 }
 
 #[test]
 fn no_overwrite_begins_while_the_removal_of_the_second_voter_is_in_flight() {
-    for (sender, offset) in (0..2).flat_map(|sender| (0..6).map(move |offset| (sender, offset))) {
-        let mut world = with_volumes(&[VOLUME, 10 * VOLUME]);
+    for (sender, offset) in (0..3).flat_map(|sender| (0..6).map(move |offset| (sender, offset))) {
+        let mut world = with_non_voter(&[VOLUME, 10 * VOLUME, 10 * VOLUME]);
         assert!((0..30).all(|key| put(&mut world, key, VALUE)) && (0..5).all(|_| put(&mut world, 0, VALUE)));
         world.run(ms(100));
         world.write_ms = 50;
         world.resize(0, file_len(&world, 0) + 5 * VALUE);
         world.run(ms(2) / 5 * offset);
         world.request(sender, Request::remove_voter(id(1)));
-        let voters = |world: &World| world.services(1).unwrap().voters().len();
         for _ in 0..1000 {
             world.run(ms(1));
-            assert!(voters(&world) == 2 || !world.machines[0].disk.is_overwriting(), "{sender}, {offset}");
+            assert!(voters(&world, 1) == 2 || !world.machines[0].disk.is_overwriting(), "{sender}, {offset}");
         }
-        assert_eq!(voters(&world), 1);
+        assert_eq!(voters(&world, 1), 1);
+    }
+}
+
+#[test]
+fn no_overwrite_begins_once_the_removal_of_the_second_voter_is_announced() {
+    for offset in 0..15 {
+        let mut world = with_volumes(&[VOLUME, 10 * VOLUME]);
+        assert!((0..30).all(|key| put(&mut world, key, VALUE)) && (0..5).all(|_| put(&mut world, 0, VALUE)));
+        world.write_ms = 10;
+        world.request(1, Request::remove_voter(id(1)));
+        for step in 0..500 {
+            if step == 3 * offset {
+                world.resize(0, file_len(&world, 0) + 5 * VALUE);
+            }
+            world.run(ms(1));
+            assert!(voters(&world, 1) == 2 || !world.machines[0].disk.is_overwriting(), "{offset}");
+        }
+        assert_eq!(voters(&world, 1), 1);
     }
 }
 
@@ -454,11 +496,8 @@ fn no_overwrite_begins_while_the_removal_of_the_second_voter_is_in_flight() {
 #[test]
 fn a_file_that_names_two_voters_and_a_lost_one_wait_for_the_member_that_was_joining() {
     for is_emptied in [false, true] {
-        let mut world = with_volumes(&[VOLUME, 10 * VOLUME, 10 * VOLUME]);
-        assert!(is_done(&mut world, Request::remove_voter(id(2))));
-        world.run(ms(500));
-        world.machines[1].disk.hangs_until = world.net.now + ms(600_000);
-        assert!(is_done(&mut world, Request::add_voter(id(2))));
+        let mut world = with_non_voter(&[VOLUME, 10 * VOLUME, 10 * VOLUME]);
+        change_without(&mut world, &[1], Request::add_voter(id(2)));
         assert!((0..55).all(|key| put(&mut world, key, VALUE)));
         world.write_ms = 10;
         for step in 0.. {

@@ -390,3 +390,50 @@ fn dropping_running_members_costs_no_lease() {
         });
     }
 }
+
+fn start_with_old_list(world: &mut World, pods: std::ops::Range<usize>) -> Result<(), Stuck> {
+    let new = std::mem::replace(&mut world.setup.members, (0..2).collect());
+    pods.into_iter().try_for_each(|pod| world.start(pod))?;
+    world.setup.members = new;
+    Ok(())
+}
+
+#[test]
+fn a_second_voter_with_a_full_disk_is_removed_once_it_has_a_new_volume_or_by_force() {
+    for is_forced in [false, true] {
+        check(Setup { existing_fleet: true, ..Setup::new(Addresses, 2) }, |world| {
+            world.fill_disk(1);
+            world.run(seconds(2));
+            let refusal = world.call(0, "remove_member", |fleet| async move {
+                fleet.remove_member("pod-1").await.err().ok_or("it is removed")
+            })?;
+            assert!(refusal.to_string().contains("empty volume"), "{refusal}");
+            world.stop(&[1], Exit::IsKilled);
+            world.pods[1].directory.remove();
+            world.repair_disk(1);
+            if is_forced {
+                world.run(seconds(5));
+                world.spawn(0, |fleet| async move { fleet.go_on_without_majority().await });
+                world.run(seconds(5));
+            } else {
+                world.start(1)?;
+                world.await_ready()?;
+            }
+            world.call(0, "remove_member", |fleet| async move { fleet.remove_member("pod-1").await })?;
+            world.setup.members.remove(&1);
+            world.add_member(0, 2)
+        });
+    }
+}
+
+#[test]
+fn a_joiner_that_has_stored_nothing_is_not_awaited() {
+    check(Setup { existing_fleet: true, ..Setup::new(Addresses, 2) }, |world| {
+        world.fill_disk(2);
+        add_pods(world, 3)?;
+        world.run(seconds(3));
+        world.stop(&[0, 1, 2], Exit::LosesPower);
+        world.pods[0].directory.remove();
+        start_with_old_list(world, 0..2)
+    });
+}
