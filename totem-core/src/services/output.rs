@@ -143,6 +143,8 @@ pub struct View {
     /// The voters that the bootstrap waits for; usually none. A majority is present without state, but these may have
     /// some. Locks and events work, and everything else is refused with [`Refusal::Unfounded`](super::Refusal).
     /// [SV-10.6]
+    ///
+    /// With [`Primary::NoMemory`], the nodes whose votes the voters without state may have changed. [SV-19]
     pub awaited: Vec<NodeId>,
 }
 

@@ -119,6 +119,8 @@ pub(super) struct Screening {
     pub(super) is_outnumbered: bool,
     /// Why the view must not act, whatever the histories say.
     pub(super) blocked: Option<Primary>,
+    /// The nodes whose [undecided votes](Self::undecided_votes) block the view.
+    pub(super) awaited: BTreeSet<NodeId>,
     /// Tokens may have been granted that the state does not know, so all locks are granted again.
     pub(super) regrant: bool,
     /// The longest wait for a session that some member remembers.
@@ -265,6 +267,8 @@ impl Screening {
             self.blocked = self.obstacle(hellos, &best).or(loss).filter(|_| !decided);
             if self.blocked.is_none() {
                 self.use_unverified(hellos, &best.voters, decided);
+            } else if matches!(self.blocked, Some(Primary::NoMemory { .. })) {
+                self.awaited = self.undecided_votes(hellos, &best);
             }
         }
         // Members that are no voters may have been a majority of their own list.

@@ -207,7 +207,8 @@ impl Services {
             return;
         }
         let members: Vec<_> = agreement.members().iter().map(|m| Participant { node: m.node, run: m.run }).collect();
-        let view = self.last_members.next_view(agreement.ring(), members, agreement.standing(), agreement.awaited());
+        let awaited = agreement.awaited().into_iter().chain(self.screening.awaited.iter().copied()).collect();
+        let view = self.last_members.next_view(agreement.ring(), members, agreement.standing(), awaited);
         self.emit(Event::View(view));
     }
 }

@@ -55,8 +55,9 @@ impl Core {
         let admitted = self.unlisted(roster).filter(|(node, theirs)| {
             let is_known = roster.admitted.contains_key(&theirs.name);
             let asks = theirs.is_joining && own.is_subset(&theirs.members) && !self.is_rival(roster, theirs);
-            // Only the state tells who was removed.
-            let may_join = self.services.has_state() || theirs.voters.contains(node);
+            // Only the state tells who was removed. It cannot be read while the view waits for this very member.
+            let is_awaited = self.shared.view.borrow().iter().any(|view| view.awaited.contains(node));
+            let may_join = self.services.has_state() || theirs.voters.contains(node) || is_awaited;
             if voters.contains(node) { is_known } else { self.is_verified(*node) && (is_known || (asks && may_join)) }
         });
         let admitted = admitted.take(MAX_MEMBERS.saturating_sub(own.len()));

@@ -30,6 +30,8 @@ pub struct View {
     ///
     /// Most members are new or have lost their state directories, and these may hold newer data. Leader election and
     /// events already work. If they will never join, call [`Fleet::go_on_without_majority`].
+    ///
+    /// Without quorum, these are the members that were being added or removed when half of the directories were lost.
     pub awaited: Vec<String>,
     /// Configuration mismatches. All members need the same [`Config`](crate::Config), except for name and directory.
     /// Members with bad network paths are listed as [`Difference::Excluded`].
@@ -67,6 +69,13 @@ impl fmt::Display for View {
                 Primary::NoMajority { present, needed } if present > 0 => {
                     write!(f, "they cannot act: {needed} members are needed, and {present} of them are here")?;
                 }
+                Primary::NoMemory { .. } if !self.awaited.is_empty() => write!(
+                    f,
+                    "they cannot act: half of the state directories are damaged or empty, and the vote of {} was being \
+                     changed, so the fleet may have gone on with other voters. Start all members that were added, with \
+                     their volumes; only if none has a state, call go_on_without_majority",
+                    self.awaited.join(", ")
+                )?,
                 Primary::NoMemory { remember, needed } => write!(
                     f,
                     "they cannot act: {needed} members that remember the state are needed, and {remember} of them are \
@@ -84,7 +93,7 @@ impl fmt::Display for View {
         if !self.missing.is_empty() {
             write!(f, "; missing: {}", self.missing.join(", "))?;
         }
-        if !self.awaited.is_empty() {
+        if !self.awaited.is_empty() && !matches!(self.standing, Primary::NoMemory { .. }) {
             write!(f, "; {}", awaited(&self.awaited))?;
         }
         self.differences.iter().try_for_each(|difference| write!(f, "; {difference}{}", setting(difference)))?;

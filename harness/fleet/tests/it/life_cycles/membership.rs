@@ -437,3 +437,29 @@ fn a_joiner_that_has_stored_nothing_is_not_awaited() {
         start_with_old_list(world, 0..2)
     });
 }
+
+#[test]
+fn a_joiner_whose_vote_was_announced_is_awaited_and_admitted_while_the_fleet_waits() {
+    for (naming, is_lost) in [(Addresses, false), (HostNames, false), (StatefulSet, false), (Addresses, true)] {
+        check(Setup { existing_fleet: true, ..Setup::new(naming, 2) }, |world| {
+            add_pods(world, 3)?;
+            let end = world.net.now + seconds(10);
+            while !world.pods[1].directory.open().windows(6).any(|bytes| bytes == b"\0vote\0") {
+                assert!(world.net.now < end, "no announcement");
+                world.run(ms(1) / 2);
+            }
+            (0..3).for_each(|pod| world.stall_disk(pod));
+            world.stop(&[0, 1, 2], Exit::LosesPower);
+            world.pods[0].directory.remove();
+            (0..3).for_each(|pod| world.repair_disk(pod));
+            start_with_old_list(world, 0..2)?;
+            world.run(seconds(8));
+            assert!(view(world, 1).contains("was being changed"), "{}", view(world, 1));
+            if is_lost {
+                world.setup.members.remove(&2);
+                world.spawn(1, |fleet| async move { fleet.go_on_without_majority().await });
+            }
+            Ok(())
+        });
+    }
+}
