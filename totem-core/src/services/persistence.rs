@@ -110,6 +110,7 @@ impl Services {
         self.enter(now);
         if self.disk.complete(ticket, self.now) {
             self.rewrite.note_stored();
+            self.space.note_compaction();
         }
         self.save_if_due();
         self.report_stored();

@@ -55,6 +55,8 @@ pub(super) struct Space {
     /// A member has caught up, and its estimates may differ from everyone else's.
     is_report_due: bool,
     waiting: bool,
+    /// When a request first had to wait after the last compaction.
+    held_since: Option<Duration>,
 }
 
 impl Space {
@@ -66,6 +68,11 @@ impl Space {
     /// The requests are considered again, so none [waits](Services::await_space) until one is found not to fit.
     pub(super) fn end_wait(&mut self) {
         self.waiting = false;
+    }
+
+    /// The file has been compacted, so waiting may help again.
+    pub(super) fn note_compaction(&mut self) {
+        self.held_since = None;
     }
 
     /// Accounts for a change that takes so many bytes on disk.
@@ -115,8 +122,13 @@ impl Services {
     /// deleted data is freed. `None` if too little is at stake.
     pub fn snapshot_interval(&self) -> Option<Duration> {
         let (data, is_low) = (self.space.capacity.map(|_| self.data_bytes())?, self.is_space_low());
-        let seconds = (1 + data / (8 << 20)) * if is_low { 1 } else { 30 };
+        let seconds = u64::from(self.snapshot_seconds()) * if is_low { 1 } else { 30 };
         (is_low || data > MIN_GARBAGE / 4).then_some(Duration::from_secs(seconds))
+    }
+
+    /// The time between the snapshots of a state while space is low.
+    fn snapshot_seconds(&self) -> u32 {
+        u32::try_from(1 + self.data_bytes() / (8 << 20)).unwrap_or(u32::MAX)
     }
 
     pub(super) fn capacity(&self) -> u64 {
@@ -282,7 +294,10 @@ impl Services {
         // Commands are data until their state's next snapshot, and a single voter never regains space for a copy.
         let takes_last_space = self.snapshot_fits() && copy_space(data + bytes) + bytes > self.free_bytes();
         if request.frees_space && self.replica.ledger.voters.len() == 1 && takes_last_space {
-            return Ok(self.now >= since.saturating_add(MAX_DELAY));
+            // The age of a request alone would let a backlog pass all at once, although compactions keep making space.
+            let since = since.max(self.space.held_since.unwrap_or(self.now));
+            let delay = MAX_DELAY.saturating_mul(self.snapshot_seconds());
+            return Ok(self.now >= since.saturating_add(delay) && !self.is_storing_snapshot());
         }
         let growth = self.growth(request, ahead.1 as u64);
         let fit = |node| self.space_of(node).map_or(Fit::Now, |report| self.fit(report, bytes, growth));
@@ -316,6 +331,7 @@ impl Services {
     /// Asks the members to compact their files.
     pub(super) fn await_space(&mut self) {
         self.space.waiting = true;
+        self.space.held_since.get_or_insert(self.now);
         self.report_space();
     }
 

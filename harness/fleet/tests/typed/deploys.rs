@@ -178,6 +178,16 @@ async fn a_command_that_frees_space_passes_when_the_volume_is_full() {
 
 #[tokio::test]
 async fn many_commands_that_free_space_leave_a_single_voter_space_for_a_snapshot() {
+    delete_half(1).await;
+}
+
+#[tokio::test]
+async fn a_backlog_of_commands_that_free_space_leaves_a_single_voter_space_for_a_snapshot() {
+    delete_half(1000).await;
+}
+
+/// Fills the volume of a single voter, and lets so many callers delete half of the data.
+async fn delete_half(callers: usize) {
     #[derive(Default, Serialize, Deserialize)]
     struct Ids(std::collections::BTreeSet<String>);
 
@@ -211,8 +221,17 @@ async fn many_commands_that_free_space_leave_a_single_voter_space_for_a_snapshot
         world.pause(500).await;
     }
     world.pause(5000).await;
-    for n in 0..total / 2 {
-        world.run(ids.command(&Command::Delete(id(n)))).await.unwrap();
+    let mut tasks = tokio::task::JoinSet::new();
+    for first in 0..callers {
+        let ids = ids.clone();
+        tasks.spawn(async move {
+            for n in (first..total / 2).step_by(callers) {
+                ids.command(&Command::Delete(id(n))).await.unwrap();
+            }
+        });
+    }
+    while let Some(result) = world.run(tasks.join_next()).await {
+        result.unwrap();
     }
     world.pause(60_000).await;
     world.run(ids.command(&Command::Add(vec![id(0)]))).await.unwrap();
