@@ -443,11 +443,7 @@ fn a_joiner_whose_vote_was_announced_is_awaited_and_admitted_while_the_fleet_wai
     for (naming, is_lost) in [(Addresses, false), (HostNames, false), (StatefulSet, false), (Addresses, true)] {
         check(Setup { existing_fleet: true, ..Setup::new(naming, 2) }, |world| {
             add_pods(world, 3)?;
-            let end = world.net.now + seconds(10);
-            while !world.pods[1].directory.open().windows(6).any(|bytes| bytes == b"\0vote\0") {
-                assert!(world.net.now < end, "no announcement");
-                world.run(ms(1) / 2);
-            }
+            until_announced(world);
             (0..3).for_each(|pod| world.stall_disk(pod));
             world.stop(&[0, 1, 2], Exit::LosesPower);
             world.pods[0].directory.remove();
@@ -462,4 +458,38 @@ fn a_joiner_whose_vote_was_announced_is_awaited_and_admitted_while_the_fleet_wai
             Ok(())
         });
     }
+}
+
+/// Runs until the second pod has stored that the voters are about to change.
+fn until_announced(world: &mut World) {
+    let end = world.net.now + seconds(10);
+    while !world.pods[1].directory.open().windows(6).any(|bytes| bytes == b"\0vote\0") {
+        assert!(world.net.now < end, "no announcement");
+        world.run(ms(1) / 2);
+    }
+}
+
+#[test]
+fn a_replaced_second_voter_that_has_missed_its_removal_starts_no_second_fleet() {
+    check(Setup { existing_fleet: true, ..Setup::new(Addresses, 2) }, |world| {
+        let mut removal = world.spawn(0, |fleet| async move { fleet.remove_member("pod-1").await });
+        until_announced(world);
+        world.fill_disk(1);
+        world.run(seconds(10));
+        assert_eq!(removal.try_recv(), Ok(Ok(())));
+        world.stop(&[1], Exit::IsKilled);
+        world.setup.members.remove(&1);
+        for pod in [2, 3] {
+            world.add_member(0, pod)?;
+            world.await_ready()?;
+        }
+        world.stop(&[0], Exit::Leaves);
+        world.pods[0].directory.remove();
+        world.repair_disk(1);
+        start_with_old_list(world, 0..2)?;
+        world.run(seconds(15));
+        assert!(view(world, 1).contains("the vote of pod-1 was being changed"), "{}", view(world, 1));
+        world.stop(&[0, 1], Exit::IsKilled);
+        Ok(())
+    });
 }
