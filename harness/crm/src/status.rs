@@ -91,4 +91,13 @@ mod tests {
         assert!(played(text, false, false, true).is_err() && played(text, false, false, false).is_err());
         assert!(status_text(&Document::parse(text).unwrap()).is_err());
     }
+
+    #[test]
+    fn an_unknown_schema_is_named() {
+        let text = r#"<cib validate-with="pacemaker-99.0" admin_epoch="0" epoch="1" num_updates="0"/>"#;
+        for only_actions in [false, true] {
+            let error = played(text, false, false, only_actions).unwrap_err().to_string();
+            assert!(error.contains("pacemaker-99.0"), "{error}");
+        }
+    }
 }

@@ -60,16 +60,16 @@ pub struct Outcome {
 /// # Errors
 /// The exit status. The report says why.
 pub fn load(text: &str, report: &mut Report) -> Result<Document, u8> {
-    parsed(Document::parse_with(text, &Limits::file()), report)
+    parsed(Planner::Pacemaker, Document::parse_with(text, &Limits::file()), report)
 }
 
-fn parsed(stored: Result<Document, XmlError>, report: &mut Report) -> Result<Document, u8> {
+fn parsed(planner: Planner, stored: Result<Document, XmlError>, report: &mut Report) -> Result<Document, u8> {
     let stored = stored.map_err(|error| {
         report.error(format!("crm_simulate: {error}"));
         report.error("crm_simulate: Could not read input XML: Bad input value provided");
         exit::DATA
     })?;
-    ready(stored, report)
+    upgraded(planner, stored, report)
 }
 
 /// Upgrades a CIB to the newest schema [SM-2.2].
@@ -77,9 +77,13 @@ fn parsed(stored: Result<Document, XmlError>, report: &mut Report) -> Result<Doc
 /// # Errors
 /// The exit status. The report says why.
 pub fn ready(stored: Document, report: &mut Report) -> Result<Document, u8> {
+    upgraded(Planner::Pacemaker, stored, report)
+}
+
+fn upgraded(planner: Planner, stored: Document, report: &mut Report) -> Result<Document, u8> {
     let cib = prepare(stored).map_err(|error| {
         // Pacemaker prints nothing about an unknown schema.
-        if !matches!(error, PrepareError::Upgrade(UpgradeError::Unknown(_))) {
+        if !matches!((planner, &error), (Planner::Pacemaker, PrepareError::Upgrade(UpgradeError::Unknown(_)))) {
             report.error(error);
         }
         exit::CONFIG
@@ -142,7 +146,7 @@ pub(super) fn run_parsed(
     zone: impl Fn(i64) -> i32,
 ) -> Outcome {
     let mut report = if arguments.xml { Report::of_elements("crm_simulate") } else { Report::new() };
-    let cib = match parsed(stored, &mut report) {
+    let cib = match parsed(planner, stored, &mut report) {
         Ok(cib) => cib,
         Err(exit) => return Outcome { report, exit, ..Outcome::default() },
     };
