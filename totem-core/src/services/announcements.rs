@@ -46,7 +46,8 @@ pub(super) fn not_announced() -> Refusal {
 }
 
 pub(super) fn no_storage() -> Refusal {
-    let reason = "this member stores no state, so it cannot tell what the voters have stored. Ask one of them";
+    let reason = "this member stores no state, so it cannot tell what the voters have stored. Give it a state \
+                  directory, or ask one of them";
     Refusal::Voters { reason: reason.to_owned() }
 }
 
@@ -56,8 +57,8 @@ impl Services {
         let What::Operation(Operation::Voter { node, votes, .. }) = request.what else { return None };
         let voters = &self.replica.ledger.voters;
         let needs_announcement = voters.len().is_multiple_of(2) && voters.contains(&node) != votes;
-        // A new voter without a disk commits nothing that a majority of the old ones lacks.
-        let concerns_files = || self.config.durable || (self.do_voters_report_space() && !(votes && node == self.me));
+        // Also for a new voter without a disk: it may have one at its next start.
+        let concerns_files = || self.config.durable || self.do_voters_report_space();
         (needs_announcement && concerns_files()).then_some(node)
     }
 

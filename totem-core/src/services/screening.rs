@@ -346,7 +346,11 @@ impl Screening {
     /// The nodes whose votes the lost half of the voters may have changed without the other half. [SV-19] rule 8
     fn undecided_votes(&self, hellos: &Hellos, best: &Hello) -> BTreeSet<NodeId> {
         let has_copy = |node: &NodeId| hellos.contains_key(node) && self.has_copy(hellos, *node);
-        let lost = best.voters.iter().filter(|node| hellos.contains_key(node) && !has_copy(node)).count();
+        // A file copy may be older than the change, unless the whole cluster has moved to other disks.
+        let copies = best.voters.iter().filter(|node| has_copy(node) && !has_history(&hellos[*node]));
+        let has_moved = majority(&best.voters, copies);
+        let is_trusted = |node: &NodeId| has_copy(node) && (has_moved || has_history(&hellos[node]));
+        let lost = best.voters.iter().filter(|node| hellos.contains_key(node) && !is_trusted(node)).count();
         // Older releases do not know this rule, and all members must conclude the same.
         let applies = best.remember && self.details.values().all(|details| details.leases.is_some());
         if !applies || lost * 2 != best.voters.len() {
@@ -356,7 +360,7 @@ impl Screening {
         let witnesses = self.details.iter().filter(|(node, _)| has_copy(node) && hellos[*node].voters == best.voters);
         let announced = witnesses.flat_map(|(_, details)| details.announced.iter().copied());
         // The lost half is a majority without one of the others, or with a new voter. That one's copy would tell.
-        announced.filter(|node| best.voters.contains(node) == has_copy(node)).collect()
+        announced.filter(|node| best.voters.contains(node) == is_trusted(node)).collect()
     }
 
     /// Nobody else can know more. What is left of a damaged copy counts only if an administrator has decided so.

@@ -294,10 +294,12 @@ impl Services {
         // Commands are data until their state's next snapshot, and a single voter never regains space for a copy.
         let takes_last_space = self.snapshot_fits() && copy_space(data + bytes) + bytes > self.free_bytes();
         if request.frees_space && self.replica.ledger.voters.len() == 1 && takes_last_space {
-            // The age of a request alone would let a backlog pass all at once, although compactions keep making space.
-            let since = since.max(self.space.held_since.unwrap_or(self.now));
+            // Not the age of the request: a backlog would pass all at once, although compactions keep making space, and
+            // no request would pass if the delay is longer than its timeout.
             let delay = MAX_DELAY.saturating_mul(self.snapshot_seconds());
-            return Ok(self.now >= since.saturating_add(delay) && !self.is_storing_snapshot());
+            let is_overdue = self.space.held_since.is_some_and(|since| self.now >= since.saturating_add(delay));
+            let passes = is_overdue && !self.is_storing_snapshot();
+            return if !passes && self.delays_lock() { Err(freed_too_late()) } else { Ok(passes) };
         }
         let growth = self.growth(request, ahead.1 as u64);
         let fit = |node| self.space_of(node).map_or(Fit::Now, |report| self.fit(report, bytes, growth));
@@ -306,10 +308,7 @@ impl Services {
         match growth {
             _ if fits(Fit::Now) || !self.waits_for_disks() => Ok(true),
             Growth::Essential => Ok(!fits(Fit::AfterCompaction) || self.now >= since.saturating_add(MAX_DELAY)),
-            // Requests keep their order, so the lock cannot pass it.
-            _ if self.requests.unsent_for(MAX_DELAY, self.now).any(affects_locks) => Err(Refusal::Limit {
-                what: "too few members have freed disk space in time: try again, and check their disks".to_owned(),
-            }),
+            _ if self.delays_lock() => Err(freed_too_late()),
             _ if fits(Fit::AfterCompaction) || ahead.0 > 0 => Ok(false),
             _ => Err(Refusal::Limit {
                 what: format!(
@@ -320,6 +319,11 @@ impl Services {
                 ),
             }),
         }
+    }
+
+    /// Whether a lock has waited too long behind a request that is held back. Requests keep their order.
+    fn delays_lock(&self) -> bool {
+        self.requests.unsent_for(MAX_DELAY, self.now).any(affects_locks)
     }
 
     /// Whether this member is the only voter, and has a log that it cannot compact. Nothing is acknowledged without its
@@ -400,6 +404,11 @@ impl Services {
 
 fn affects_locks(request: &Request) -> bool {
     matches!(request.what, What::Release(_) | What::Operation(Operation::Lock { .. } | Operation::Leave))
+}
+
+fn freed_too_late() -> Refusal {
+    let what = "too few members have freed disk space in time: try again, and check their disks".to_owned();
+    Refusal::Limit { what }
 }
 
 /// Whether an entry records the progress of a job, a member, a state version, an initial value, a comparison or a

@@ -294,7 +294,7 @@ impl Core {
         self.leave_if_second_fleet(&roster);
         self.update_voters();
         self.introduce(&roster);
-        self.report_bare_majority();
+        self.report_voters();
     }
 
     /// Whether [`Fleet::remove_member`] has removed this name.

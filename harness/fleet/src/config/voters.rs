@@ -10,6 +10,8 @@ use totem_core::wire::NodeId;
 
 /// How long a running member that has lost its vote waits for the entry that removes it.
 const REJOIN_DELAY: Duration = Duration::from_secs(5);
+/// How long changes fail before that is reported. Concurrent ones refuse each other for a moment.
+const REPORT_DELAY: Duration = Duration::from_secs(5);
 /// Fewer voters tolerate no failure, so departures never shrink a fleet further.
 const MIN_VOTERS: usize = 3;
 
@@ -22,8 +24,8 @@ pub(super) struct Votes {
     /// Whether this member was a voter at the last check, and when it may ask for a vote that it has lost.
     pub(super) is_voter: bool,
     may_vote_at: Duration,
-    /// Whether the last change has failed.
-    has_failed: bool,
+    /// Since when every attempt at a change has failed, and the last reason.
+    failure: Option<(Duration, String)>,
 }
 
 /// How many of `present` voters may stop; `None` if they are no majority.
@@ -62,7 +64,7 @@ impl Core {
                 debug_assert!(voters.len() > 2, "one of two voters would take the majority for itself");
                 Request::remove_voter(gone)
             }
-            None => return,
+            None => return self.reconfiguration.votes.failure = None,
         };
         self.reconfiguration.votes.pending = Some(self.services.request(now, request));
     }
@@ -138,12 +140,20 @@ impl Core {
             return false;
         }
         // A change is refused while the one before is uncommitted, but not after that answer.
-        let has_failed = !matches!(outcome, Outcome::Done { .. });
-        if !(std::mem::replace(&mut self.reconfiguration.votes.has_failed, has_failed) && has_failed) {
-            self.update_voters();
+        let now = self.clock.now();
+        let since = self.reconfiguration.votes.failure.take().map(|(since, _)| since);
+        let reason = match outcome {
+            Outcome::Done { .. } => None,
+            Outcome::Refused(refusal) => Some(refusal.to_string()),
+            _ => Some("the outcome is unknown".to_owned()),
+        };
+        self.reconfiguration.votes.failure = reason.map(|reason| (since.unwrap_or(now), reason));
+        if since.is_some() && self.reconfiguration.votes.failure.is_some() {
+            self.reconfiguration.retry_at = Some(now + RETRY_INTERVAL);
         } else {
-            self.reconfiguration.retry_at = Some(self.clock.now() + RETRY_INTERVAL);
+            self.update_voters();
         }
+        self.report_voters();
         true
     }
 
@@ -175,13 +185,18 @@ impl Core {
         self.reconfiguration.votes.pending.is_some() || self.departed_voter().is_some()
     }
 
-    pub(super) fn report_bare_majority(&mut self) {
+    /// Reports a change that keeps failing, and a majority that cannot spare a voter unless a change is about to help.
+    pub(super) fn report_voters(&mut self) {
+        let failure = self.reconfiguration.votes.failure.as_ref();
+        let failure = failure.filter(|(since, _)| self.clock.now() >= *since + REPORT_DELAY && self.shared.can_act());
+        let refused = failure.map(|(_, reason)| Trouble::VotersUnchanged { reason: reason.clone() });
         let (voters, missing) = (self.services.voters().len(), self.missing_voters());
         let is_bare = voters > MIN_VOTERS && spare(voters - missing.len(), voters) == Some(0);
-        let trouble = (is_bare && self.shared.can_act() && !self.is_shrinking()).then(|| {
+        let trouble = (is_bare && self.shared.can_act() && (refused.is_some() || !self.is_shrinking())).then(|| {
             let names: BTreeSet<_> = missing.iter().map(|node| self.roster.borrow().name(*node)).collect();
             Trouble::BareMajority { missing: names.into_iter().collect() }
         });
-        self.set_issues(|trouble| matches!(trouble, Trouble::BareMajority { .. }), trouble);
+        let is_own = |it: &Trouble| matches!(it, Trouble::BareMajority { .. } | Trouble::VotersUnchanged { .. });
+        self.set_issues(is_own, trouble.into_iter().chain(refused));
     }
 }

@@ -132,6 +132,12 @@ pub enum Trouble {
         /// The missing voters.
         missing: Vec<String>,
     },
+    /// This member keeps failing to get its vote, or to remove that of a member that has left.
+    #[non_exhaustive]
+    VotersUnchanged {
+        /// Why the last attempt has failed.
+        reason: String,
+    },
 }
 
 impl fmt::Display for Trouble {
@@ -153,6 +159,7 @@ impl fmt::Display for Trouble {
                  for good",
                 missing.join(", ")
             ),
+            Self::VotersUnchanged { reason } => write!(f, "a vote cannot be added or removed: {reason}"),
             Self::Disk { reason } => {
                 write!(f, "the state_dir cannot be written, so changes need a majority of other disks: {reason}")
             }

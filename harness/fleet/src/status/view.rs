@@ -72,8 +72,9 @@ impl fmt::Display for View {
                 Primary::NoMemory { .. } if !self.awaited.is_empty() => write!(
                     f,
                     "they cannot act: half of the state directories are damaged or empty, and the vote of {} was being \
-                     changed, so the fleet may have gone on with other voters. Start all members that were added, with \
-                     their volumes; only if none has a state, call go_on_without_majority",
+                     changed, so the fleet may have gone on with other voters. Start each member that was being added, with \
+                     its volume. Stop each that was being removed, and restart the empty ones with the current list \
+                     of members. Only if no other member has a state, call go_on_without_majority",
                     self.awaited.join(", ")
                 )?,
                 Primary::NoMemory { remember, needed } => write!(

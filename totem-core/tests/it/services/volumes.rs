@@ -294,6 +294,36 @@ impl State for Text {
     }
 }
 
+/// A single voter with 9 MB of text, whose volume has space for a second copy but not for a large command as well.
+fn with_space_for_one_copy() -> (World, Request) {
+    let mut world = with_volumes(&[100 << 20]);
+    world.with(0, |services| services.register("text", Text(Vec::new()))).unwrap();
+    (0..18).for_each(|_| assert!(is_done(&mut world, Request::command("text", vec![1; 500_000]))));
+    world.resize(0, 9_000_000 * 33 / 16 + 100_000);
+    world.run(ms(5000));
+    (world, Request::command("text", vec![0; 100_000]).frees_space())
+}
+
+#[test]
+fn a_delete_that_is_held_for_longer_than_its_timeout_passes_when_it_is_repeated() {
+    let (mut world, delete) = with_space_for_one_copy();
+    let done = world.checker.answered[0];
+    for _ in 0..3 {
+        world.request(0, delete.clone());
+        world.run(ms(3100));
+    }
+    assert!(world.checker.answered[0] > done);
+}
+
+#[test]
+fn a_delete_that_is_held_delays_a_lock_for_two_seconds_at_most() {
+    let (mut world, delete) = with_space_for_one_copy();
+    world.request(0, delete);
+    world.request(0, Request::lock("job"));
+    world.run(ms(2500));
+    assert_eq!(world.services(0).unwrap().holders("job").len(), 1);
+}
+
 #[test]
 fn a_short_command_empties_a_state_that_has_filled_the_volumes() {
     for (nodes, registered) in [(1, 1), (3, 3), (3, 1)] {

@@ -113,6 +113,20 @@ fn a_third_voter_that_has_lost_its_state_does_not_end_the_wait() {
 }
 
 #[test]
+fn an_older_file_copy_does_not_end_the_wait() {
+    let mut world = with_non_voter(&[10 * VOLUME; 3]);
+    let files = &world.machines[0].disk.files;
+    let copy = (files.state.clone(), files.commit.clone(), files.location + 1);
+    change_without(&mut world, &[1], Request::add_voter(id(2)));
+    assert!(put(&mut world, 7, 10));
+    power_failure(&mut world, &[0]);
+    let files = &mut world.machines[0].disk.files;
+    (files.state, files.commit, files.location) = copy;
+    assert!(!act(&mut world, 0..2));
+    assert!(act(&mut world, 2..3) && (0..3).all(|i| has(&world, i, "7")));
+}
+
+#[test]
 fn a_joiner_with_a_hung_disk_delays_no_removal() {
     let mut world = with_non_voter(&[10 * VOLUME; 3]);
     world.crash(2, true);

@@ -460,6 +460,51 @@ fn a_joiner_whose_vote_was_announced_is_awaited_and_admitted_while_the_fleet_wai
     }
 }
 
+#[test]
+fn a_joiner_without_a_state_directory_gets_no_vote_from_two_voters_with_one() {
+    check(Setup::new(Addresses, 2), |world| {
+        world.setup.state_dir = false;
+        add_pods(world, 3)?;
+        world.setup.state_dir = true;
+        world.run(seconds(10));
+        assert!(view(world, 2).contains("Give it a state directory"), "{}", view(world, 2));
+        world.stop(&[2], Exit::Leaves);
+        world.start(2)
+    });
+}
+
+#[test]
+fn a_departed_voter_that_full_maps_keep_from_being_removed_is_reported() {
+    check(Setup::new(StatefulSet, 5), |world| {
+        let limit = |world: &mut World, entries| {
+            world.call(0, "setting the limit", move |fleet| async move {
+                let mut limits = fleet.limits().await.unwrap();
+                limits.entries = entries;
+                fleet.set_limits(limits).await.done()
+            })
+        };
+        limit(world, 200)?;
+        world.call(0, "filling the maps", |fleet| async move {
+            let mut keys = 0..;
+            while fleet.map("cache").put(keys.next().unwrap().to_string(), "").await.done().is_ok() {}
+            Ok::<_, harness_fleet::NotDone>(())
+        })?;
+        // Its writes may be refused.
+        let (holder, until) = (world.holder(0)?, world.net.now + seconds(30));
+        world.oracle().bystanders.insert(holder, until);
+        world.delete(&[3, 4], Exit::Leaves);
+        world.setup.members = (0..3).collect();
+        world.run(seconds(15));
+        let health = view(world, 0);
+        assert!(health.contains("if the maps are full") && health.contains("one more restart"), "{health}");
+        limit(world, 1_000_000)?;
+        world.run(seconds(5));
+        let health = view(world, 0);
+        assert!(!health.contains("if the maps are full") && !health.contains("one more restart"), "{health}");
+        Ok(())
+    });
+}
+
 /// Runs until the second pod has stored that the voters are about to change.
 fn until_announced(world: &mut World) {
     let end = world.net.now + seconds(10);
