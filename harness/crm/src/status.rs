@@ -96,8 +96,8 @@ mod tests {
     fn an_unknown_schema_is_named() {
         let text = r#"<cib validate-with="pacemaker-99.0" admin_epoch="0" epoch="1" num_updates="0"/>"#;
         for only_actions in [false, true] {
-            let error = played(text, false, false, only_actions).unwrap_err().to_string();
-            assert!(error.contains("pacemaker-99.0"), "{error}");
+            let error = played(text, false, false, only_actions).unwrap_err();
+            assert!(matches!(&error, Error::Command(text) if text.contains("pacemaker-99.0")), "{error:?}");
         }
     }
 }
