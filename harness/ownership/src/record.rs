@@ -403,8 +403,10 @@ fn merged(reports: &BTreeMap<Name, Report>, rules: Rules) -> Table {
     let mut best = reports.values().filter(|report| Some(rank(report)) == highest).map(|report| &report.table);
     let mut table = best.next().cloned().unwrap_or_default();
     best.for_each(|other| table.intersect(other));
-    // Before any claim is dropped: a source is recognised only by the claim of its target.
-    let sources: BTreeSet<Id> = table.claims.values().flat_map(BTreeMap::values).filter_map(|it| it.source).collect();
+    // A source is recognised only by the claim of its target. That may be in the target's report alone, because members
+    // that have stayed together omit each other's claims.
+    let claims = reports.values().flat_map(|report| report.table.claims.values().flat_map(BTreeMap::values));
+    let sources: BTreeSet<Id> = claims.filter_map(|it| it.source).collect();
     let inherits = |id: &Id, claim: &Claim, report: &Report| match report.knowledge {
         Knowledge::Partial => true,
         Knowledge::Local => (claim.source.is_some() || sources.contains(id)) && rules.has(Rule::InheritClaims),

@@ -701,6 +701,15 @@ fn two_instances_are_never_promoted() {
 const QUICK: &[[u8; 4]] = &[[3, 0, 0, 6], [2, 1, 1, 0], [1, 2, 1, 0]];
 const FULL: &[[u8; 4]] = &[[5, 0, 0, 6], [3, 1, 0, 6], [2, 1, 1, 1], [3, 1, 1, 0], [1, 3, 1, 0], [2, 2, 2, 0]];
 
+/// The agent outlives the source's process, and the migration arrives after a stop on the target.
+#[test]
+fn a_restarted_source_keeps_its_migration_open() {
+    let migrating = [ALL, START, Action::Slow(0, Part::Agents), Action::Order(0, Order::MigrateTo(1))];
+    let arrival = [Action::Restart(0), ALL, Action::Order(1, Order::Stop), Action::Finish(0, true), Action::Monitor(0)];
+    let world = World::new(Fencer::Device, None).after(&migrating).after(&arrival);
+    assert_eq!(world.after(&[Action::Order(2, Order::Start)]).roles, [None, Some(Role::Started), None]);
+}
+
 #[test]
 fn each_rule_is_needed() {
     const MIGRATING: &[Action] = &[ALL, START, Action::Slow(0, Part::Agents), Action::Order(0, Order::MigrateTo(1))];
