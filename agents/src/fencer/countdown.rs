@@ -47,6 +47,14 @@ impl Fencer {
         }
     }
 
+    /// No watchdog has counted for a while, in which a target may have had quorum and fed its own.
+    pub(super) fn restart_countdowns(&mut self, wait: Duration) {
+        for countdown in self.operations.values_mut().filter_map(|it| it.owned.as_mut()?.watchdog.as_mut()) {
+            countdown.wait = countdown.wait.max(wait);
+            countdown.left = countdown.wait;
+        }
+    }
+
     fn follow_target(&mut self, now: Duration, id: &OperationId) {
         let Some(operation) = self.operations.get(id) else { return };
         let is_peer = self.peers.iter().any(|peer| peer.eq_ignore_ascii_case(&operation.record.target));

@@ -244,9 +244,12 @@ impl Fencer {
     }
 
     /// Sets `fencing-watchdog-timeout`, after which an isolated node is assumed to be reset. `None` disables it
-    /// [CT-9.8].
+    /// [CT-9.8]. When it is enabled again, the waits that are in progress begin anew.
     pub fn set_watchdog(&mut self, now: Duration, timeout: Option<Duration>) {
-        self.watchdog = timeout.filter(|t| !t.is_zero());
+        let before = std::mem::replace(&mut self.watchdog, timeout.filter(|t| !t.is_zero()));
+        if let (None, Some(wait)) = (before, self.watchdog) {
+            self.restart_countdowns(wait);
+        }
         self.watchdog_device(now);
     }
 

@@ -11,7 +11,7 @@ use crate::quorum::arbiter::{Algorithm, ClientOptions, lease_length};
 pub enum Overlap {
     /// Never.
     None,
-    /// At most for this time.
+    /// At most for this time after a node has gained quorum, or the first vote of a new device.
     Bounded(Duration),
     /// Without a limit.
     Unbounded {
@@ -87,10 +87,13 @@ impl Config {
             _ => {}
         }
         let heartbeat = heartbeat(device.timeout);
+        // How long the other side counts a vote that the arbiter has given to this one. Older nodes notice a silent
+        // arbiter later, and a reload lets their last vote count for another timeout.
+        let theirs = if voting.has_older_nodes { 2 * heartbeat + device.timeout } else { lease_length(heartbeat) };
         match voting {
-            // They notice a silent arbiter later, and a reload lets their last vote count for another timeout.
-            Voting { has_older_nodes: true, .. } => Overlap::Bounded(2 * heartbeat + device.timeout),
-            Voting { has_leases: false, .. } => Overlap::Bounded(lease_length(heartbeat)),
+            // The arbiter can then forget this side as well, and return the vote to the other one.
+            Voting { has_leases: false, .. } => Overlap::Bounded(theirs + lease_length(heartbeat)),
+            Voting { has_older_nodes: true, .. } => Overlap::Bounded(theirs),
             Voting { .. } => Overlap::None,
         }
     }

@@ -10,7 +10,7 @@ use crate::wire::{NodeId, RingId};
 /// Longest name of a device in bytes.
 const NAME_LENGTH: std::ops::RangeInclusive<usize> = 1..=254;
 
-/// The run-time key that says whether the arbiter treats votes as leases.
+/// The run-time key that says whether the arbiter treats votes as leases. It is set with the first vote of each device.
 #[doc(hidden)]
 pub const ARBITER_HAS_LEASES: &str = "runtime.votequorum.qdevice_leases";
 
@@ -126,6 +126,8 @@ impl VoteQuorum {
     /// Another device takes the place of one whose [lease](Device::lease_end) ends then. Until the new one votes, the
     /// last vote counts, but no longer than that.
     pub fn device_replaced(&mut self, lease_end: Duration) {
+        // The key is published again, which tells its readers that the vote comes over another connection.
+        self.device.has_leases = None;
         if !self.device.awaits_poll {
             self.device.expires = self.device.expires.map(|at| at.min(lease_end));
         }

@@ -169,8 +169,14 @@ impl Watchdog {
         self.review(cx);
     }
 
+    /// A quorum device has cast its first vote, or has met another kind of arbiter.
     pub(crate) fn handle_arbiter(&mut self, cx: &Context<'_>, has_leases: bool) {
         self.arbiter_has_leases = Some(has_leases);
+        if !has_leases {
+            // Between two connections such an arbiter may have given the vote to a lost node, while this one kept its
+            // quorum. So the time that has been waited for that node's watchdog proves nothing.
+            self.outbox.push(Output::Wait(None));
+        }
         self.review(cx);
     }
 
@@ -214,5 +220,22 @@ impl Watchdog {
     pub(crate) fn may_feed(&self, quorate: bool, is_idle: bool) -> bool {
         debug_assert!(!self.quorum_expired || self.forming_since.is_some(), "a settled ring renews the lease");
         (quorate && !self.quorum_expired) || self.promises.may_leave(!quorate && !self.is_lost && is_idle)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Output, Watchdog};
+    use crate::context::Fixture;
+
+    /// Each review ends with the wait, so one more means that watchdogs have not counted in between.
+    #[test]
+    fn only_a_new_connection_to_an_arbiter_without_leases_interrupts_the_wait() {
+        for (has_leases, expected) in [(true, 1), (false, 2)] {
+            let mut watchdog = Watchdog::new(1, Default::default());
+            watchdog.handle_arbiter(&Fixture::new(2, "").at(0), has_leases);
+            let waits = watchdog.outbox().take().into_iter().filter(|it| matches!(it, Output::Wait(_)));
+            assert_eq!(waits.count(), expected);
+        }
     }
 }

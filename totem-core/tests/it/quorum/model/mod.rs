@@ -73,6 +73,9 @@ fn check(nodes: usize, quorum: &str, voting: Voting) {
     beginnings.extend(quorum.contains("device").then(|| [&[Step::Cut(nodes - 1)], &split[..]].concat()));
     // The arbiter restarts in a split, and the holder has yet to reach it.
     beginnings.extend(quorum.contains("device").then(|| [&split[..], &[Step::Cut(0), Step::RestartArbiter]].concat()));
+    // The arbiter has forgotten the holder, and given the vote to the other side.
+    let forgotten = [Step::ResetAtArbiter(0), Step::Wait(6)];
+    beginnings.extend((!voting.has_leases && nodes == 2).then(|| [&split[..], &forgotten].concat()));
     let shrinks = |to: usize| {
         (to..nodes).rev().flat_map(|left| [Step::Form(1 << left), Step::Form((1 << left) - 1), Step::Wait(13)])
     };
@@ -115,6 +118,21 @@ fn lms() {
 fn corosync_qnetd() {
     check_sizes(FFSPLIT, QNETD);
     check_sizes(LMS, QNETD);
+}
+
+/// Each side in turn is forgotten by the arbiter, and reloads before its vote has expired.
+#[test]
+fn with_corosync_qnetd_reloads_can_prolong_two_quorums_but_no_wait_outlasts_the_bound() {
+    let Overlap::Bounded(bound) = configs(2, FFSPLIT)[0].quorum_overlap(QNETD) else { panic!("no bound") };
+    let mut world = start(2, FFSPLIT, QNETD);
+    [Step::Split(0b01), Step::Wait(13), Step::ResetAtArbiter(0)].into_iter().for_each(|step| world.apply(step));
+    for forgotten in [1, 0].repeat(10) {
+        for step in [Step::Wait(5), Step::ResetAtArbiter(forgotten), Step::Reload(1 - forgotten)] {
+            world.apply(step);
+            assert_eq!(world.quorums().count(), 2, "{step:?}");
+        }
+    }
+    assert!(world.overlap.is_some_and(|longest| longest <= bound), "{:?}", world.overlap);
 }
 
 #[test]

@@ -8,9 +8,9 @@ use bytes::Bytes;
 use std::collections::VecDeque;
 use std::rc::Rc;
 use std::time::Duration;
-use totem_core::config::{Config, DeviceModel, DeviceSettings};
+use totem_core::config::{Config, DeviceModel, DeviceSettings, Value};
 use totem_core::quorum::arbiter::{Arbiter, ArbiterClient, ArbiterOutput, ClientId, ClientOptions};
-use totem_core::quorum::{Device, DeviceInput, DeviceOutput, Options, Output, Roster, VoteQuorum};
+use totem_core::quorum::{ARBITER_HAS_LEASES, Device, DeviceInput, DeviceOutput, Options, Output, Roster, VoteQuorum};
 use totem_core::sync::{Progress, Service, ServiceMessage, SyncPhase};
 use totem_core::wire::{ByteOrder, NodeId, RingId};
 
@@ -64,6 +64,8 @@ struct Node {
     to_node: VecDeque<DeviceInput>,
     holds_requests: bool,
     holds_replies: bool,
+    /// When its device first voted for an arbiter without leases. A wait for a watchdog begins anew then.
+    first_vote_at: Duration,
 }
 
 #[derive(Clone)]
@@ -78,7 +80,7 @@ pub(super) struct World {
     /// The last number of a ring or connection.
     counter: u64,
     overlap_since: Option<Duration>,
-    /// The longest time for which two rings that work have had quorum.
+    /// The longest time for which a node has waited with quorum, while another ring that works had quorum too.
     pub(super) overlap: Option<Duration>,
 }
 
@@ -112,6 +114,7 @@ impl Node {
             to_node: VecDeque::new(),
             holds_requests: false,
             holds_replies: false,
+            first_vote_at: Duration::ZERO,
         }
     }
 
@@ -326,6 +329,10 @@ impl World {
             let input = match output {
                 Output::NodeList { ring, members } => DeviceInput::Ring { ring, members },
                 Output::Quorum { quorate, .. } => DeviceInput::Quorate(quorate),
+                Output::Key(ARBITER_HAS_LEASES, Value::U8(0)) => {
+                    node.first_vote_at = now;
+                    continue;
+                }
                 _ => continue,
             };
             node.device.as_mut().into_iter().for_each(|device| device.handle_input(now, input.clone()));
@@ -401,6 +408,8 @@ impl World {
     fn measure(&mut self) {
         let has_two = self.quorums().nth(1).is_some();
         self.overlap_since = has_two.then(|| self.overlap_since.unwrap_or(self.now));
-        self.overlap = self.overlap.max(self.overlap_since.map(|since| self.now - since));
+        let Some(since) = self.overlap_since else { return };
+        let first_vote = self.quorums().flat_map(|ring| self.each(ring)).map(|at| self.nodes[at].first_vote_at).min();
+        self.overlap = self.overlap.max(first_vote.map(|at| self.now - since.max(at)));
     }
 }
