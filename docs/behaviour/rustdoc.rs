@@ -33,6 +33,9 @@ pub mod TM {}
 #[doc = include_str!("links-and-security.md")]
 pub mod LK {}
 
+#[doc = include_str!("connectivity.md")]
+pub mod PC {}
+
 #[doc = include_str!("quorum-groups-config.md")]
 pub mod QG {}
 
