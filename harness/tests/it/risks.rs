@@ -26,7 +26,7 @@ fn unfenceable(cib: &Document) -> Vec<String> {
     Risks::of(cib, &Options::at(0)).unfenceable.iter().map(ToString::to_string).collect()
 }
 
-/// Rows of the manual that are commands, or concern fleets. No configuration of a cluster shows them.
+/// Choices of the manual that are commands, or concern fleets. No configuration of a cluster shows them.
 const NOT_SETTINGS: &[&str] = &[
     "`corosync-quorumtool -e`",
     "Deleting the constraint",
@@ -40,16 +40,16 @@ const NOT_SETTINGS: &[&str] = &[
 
 #[test]
 fn the_manual_lists_the_same_choices() {
-    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/guarantees.md")).unwrap();
-    let section = page.lines().skip_while(|line| *line != "## Choices that give up a guarantee").skip(1);
-    let table = section.take_while(|line| !line.starts_with('#')).filter(|line| line.starts_with('|')).skip(2);
-    let rows: Vec<&str> = table.filter_map(|line| line.split(" | ").next()).collect();
+    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/hazards.md")).unwrap();
+    let section = page.lines().skip_while(|line| *line != "## Unsafe choices").skip(1);
+    let headings: Vec<&str> =
+        section.take_while(|line| !line.starts_with("## ")).filter_map(|line| line.strip_prefix("### ")).collect();
     let known: Vec<&str> = CHOICES.iter().map(|choice| choice.in_manual).chain(NOT_SETTINGS.iter().copied()).collect();
-    for row in &rows {
-        assert!(known.iter().any(|words| row.contains(words)), "no tool names this choice: {row}");
+    for heading in &headings {
+        assert!(known.iter().any(|words| heading.contains(words)), "no tool names this choice: {heading}");
     }
     for words in known {
-        assert!(rows.iter().any(|row| row.contains(words)), "the manual lacks this choice: {words}");
+        assert!(headings.iter().any(|heading| heading.contains(words)), "the manual lacks this choice: {words}");
     }
 }
 

@@ -1,5 +1,5 @@
 //! The settings that give up a guarantee. The log, the tools and the console name them from this table, and a test
-//! compares it with the one in `docs/guarantees.md`.
+//! compares it with the headings in `docs/hazards.md`.
 
 use super::actions::{OnFail, failure_response};
 use super::config::constraints;
@@ -18,7 +18,7 @@ const NAMED: usize = 10;
 pub struct Choice {
     /// Identifies it, as for translations.
     pub key: &'static str,
-    /// Words of its row in the manual.
+    /// Words of its heading in the manual.
     pub in_manual: &'static str,
     /// What can happen, and what to do instead.
     pub consequence: &'static str,

@@ -292,7 +292,7 @@ fn a_rollout_replaces_a_member_that_still_runs() {
     });
 }
 
-/// A choice in `docs/guarantees.md`. The first pod has no state and lists only itself, so nothing tells it of the others.
+/// A choice in `docs/hazards.md`. The first pod has no state and lists only itself, so nothing tells it of the others.
 #[test]
 fn after_growing_without_state_dir_an_old_list_starts_a_second_fleet() {
     let world = super::run(0, Setup { state_dir: false, ..Setup::new(StatefulSet, 1) }, |world| {
