@@ -47,11 +47,14 @@ impl Fencer {
         }
     }
 
-    /// No watchdog has counted for a while, in which a target may have had quorum and fed its own.
-    pub(super) fn restart_countdowns(&mut self, wait: Duration) {
-        for countdown in self.operations.values_mut().filter_map(|it| it.owned.as_mut()?.watchdog.as_mut()) {
-            countdown.wait = countdown.wait.max(wait);
-            countdown.left = countdown.wait;
+    /// No watchdog has counted for a while, in which a target may have had quorum and fed its own. Waiting anew would
+    /// not do: a coordinator discards the result of a fencing that began before it regained quorum.
+    pub(super) fn fail_countdowns(&mut self, now: Duration) {
+        for id in self.operations.keys().cloned().collect::<Vec<_>>() {
+            if self.countdown(&id).is_some() {
+                let reason = "The target may have had quorum during the wait for its watchdog";
+                self.conclude(now, &id, FenceResult::failed(1, ExecutionStatus::Error, reason));
+            }
         }
     }
 

@@ -244,11 +244,11 @@ impl Fencer {
     }
 
     /// Sets `fencing-watchdog-timeout`, after which an isolated node is assumed to be reset. `None` disables it
-    /// [CT-9.8]. When it is enabled again, the waits that are in progress begin anew.
+    /// [CT-9.8]. When it is enabled again, the operations that still wait for a watchdog fail.
     pub fn set_watchdog(&mut self, now: Duration, timeout: Option<Duration>) {
         let before = std::mem::replace(&mut self.watchdog, timeout.filter(|t| !t.is_zero()));
-        if let (None, Some(wait)) = (before, self.watchdog) {
-            self.restart_countdowns(wait);
+        if before.is_none() && self.watchdog.is_some() {
+            self.fail_countdowns(now);
         }
         self.watchdog_device(now);
     }

@@ -147,18 +147,16 @@ fn the_wait_for_a_watchdog_fails_when_its_target_returns() {
 }
 
 #[test]
-fn the_wait_for_a_watchdog_begins_anew_when_watchdogs_count_again() {
+fn the_wait_for_a_watchdog_fails_at_once_after_an_interruption() {
     let mut c = Cluster::new(&["n1"]);
     c.fencers.get_mut("n1").unwrap().set_watchdog(START, Some(Duration::from_secs(10)));
     c.request("n1", Request::new("x", "n3", "reboot", 60));
     c.run(Duration::from_secs(8));
     let fencer = c.fencers.get_mut("n1").unwrap();
     fencer.set_watchdog(c.net.now, None);
-    fencer.set_watchdog(c.net.now, Some(Duration::from_secs(15)));
-    c.run(Duration::from_secs(14));
-    assert!(c.verdicts.is_empty(), "the target may have had quorum in between");
-    c.run(Duration::from_secs(2));
-    assert!(c.verdicts[0].result.is_ok());
+    fencer.set_watchdog(c.net.now, Some(Duration::from_secs(10)));
+    c.run(Duration::from_secs(1));
+    assert!(!c.verdicts[0].result.is_ok(), "the target may have had quorum in between");
 }
 
 #[test]
