@@ -353,14 +353,18 @@ impl Screening {
         let lost = best.voters.iter().filter(|node| hellos.contains_key(node) && !is_trusted(node)).count();
         // Older releases do not know this rule, and all members must conclude the same.
         let applies = best.remember && self.details.values().all(|details| details.leases.is_some());
-        if !applies || lost * 2 != best.voters.len() {
+        // With more than half lost, `possible_loss` is not enough: a member without a disk turns it off.
+        if !applies || !best.voters.len().is_multiple_of(2) || lost * 2 < best.voters.len() {
             return BTreeSet::new();
         }
         // A copy with other voters is older than the best one, which knows what became of its announcements.
         let witnesses = self.details.iter().filter(|(node, _)| has_copy(node) && hellos[*node].voters == best.voters);
         let announced = witnesses.flat_map(|(_, details)| details.announced.iter().copied());
-        // The lost half is a majority without one of the others, or with a new voter. That one's copy would tell.
-        announced.filter(|node| best.voters.contains(node) == is_trusted(node)).collect()
+        // A lost half is a majority without one of the others, or with a new voter. That one's copy would tell.
+        let may_be_left_out = |node: &NodeId| is_trusted(node) || lost * 2 > best.voters.len();
+        announced
+            .filter(|node| if best.voters.contains(node) { may_be_left_out(node) } else { !is_trusted(node) })
+            .collect()
     }
 
     /// Nobody else can know more. What is left of a damaged copy counts only if an administrator has decided so.

@@ -4,7 +4,7 @@ use super::has;
 use super::volumes::{VOLUME, is_done, put, with_volumes};
 use super::world::{World, id};
 use testnet::{Driver, ms};
-use totem_core::services::{Batch, Limits, Request};
+use totem_core::services::{Batch, Limits, Recovery, Request};
 
 /// All members vote but the last.
 pub(super) fn with_non_voter(sizes: &[usize]) -> World {
@@ -124,6 +124,20 @@ fn an_older_file_copy_does_not_end_the_wait() {
     (files.state, files.commit, files.location) = copy;
     assert!(!act(&mut world, 0..2));
     assert!(act(&mut world, 2..3) && (0..3).all(|i| has(&world, i, "7")));
+}
+
+#[test]
+fn a_file_copy_with_an_announcement_does_not_go_on_with_a_member_without_a_disk() {
+    let mut world = with_non_voter(&[10 * VOLUME; 3]);
+    change_without(&mut world, &[1], Request::add_voter(id(2)));
+    assert!(put(&mut world, 7, 10));
+    power_failure(&mut world, &[0]);
+    world.machines[1].disk.files.location += 1;
+    let durable = world.config.clone();
+    (world.config.durable, world.config.recovery, world.machines[0].disk.capacity) = (false, Recovery::Present, None);
+    world.start(0);
+    world.config = durable;
+    assert!(!act(&mut world, 1..2));
 }
 
 #[test]
