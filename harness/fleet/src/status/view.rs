@@ -71,10 +71,11 @@ impl fmt::Display for View {
                 }
                 Primary::NoMemory { .. } if !self.awaited.is_empty() => write!(
                     f,
-                    "they cannot act: half of the state directories are damaged or empty, and the vote of {} was being \
-                     changed, so the fleet may have gone on with other voters. Start each member that was being added, with \
-                     its volume. Stop each that was being removed, and restart the empty ones with the current list \
-                     of members. Only if no other member has a state, call go_on_without_majority",
+                    "they cannot act: at least half of the state directories are damaged or empty, and the vote of {} \
+                     was being changed, so the fleet may have gone on with other voters. Keep these members running, \
+                     and start all that were added since, with their volumes. If there is none with a state, call \
+                     go_on_without_majority. Otherwise, if this lasts, stop the member that was being removed, and \
+                     restart the empty ones with the current list of members and Config::existing_fleet",
                     self.awaited.join(", ")
                 )?,
                 Primary::NoMemory { remember, needed } => write!(

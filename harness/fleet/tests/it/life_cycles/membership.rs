@@ -443,7 +443,7 @@ fn a_joiner_whose_vote_was_announced_is_awaited_and_admitted_while_the_fleet_wai
     for (naming, is_lost) in [(Addresses, false), (HostNames, false), (StatefulSet, false), (Addresses, true)] {
         check(Setup { existing_fleet: true, ..Setup::new(naming, 2) }, |world| {
             add_pods(world, 3)?;
-            until_announced(world);
+            until_announced(world, 1);
             (0..3).for_each(|pod| world.stall_disk(pod));
             world.stop(&[0, 1, 2], Exit::LosesPower);
             world.pods[0].directory.remove();
@@ -505,12 +505,34 @@ fn a_departed_voter_that_full_maps_keep_from_being_removed_is_reported() {
     });
 }
 
-/// Runs until the second pod has stored that the voters are about to change.
-fn until_announced(world: &mut World) {
+/// Runs until a pod has stored that the voters are about to change.
+fn until_announced(world: &mut World, pod: usize) {
     let end = world.net.now + seconds(10);
-    while !world.pods[1].directory.open().windows(6).any(|bytes| bytes == b"\0vote\0") {
+    while !world.pods[pod].directory.open().windows(6).any(|bytes| bytes == b"\0vote\0") {
         assert!(world.net.now < end, "no announcement");
         world.run(ms(1) / 2);
+    }
+}
+
+/// The member that was being removed may have the only copy, so the advice is to keep it.
+#[test]
+fn an_interrupted_removal_with_half_of_the_volumes_lost_keeps_the_data_if_the_advice_is_followed() {
+    for (naming, size) in [(Addresses, 2), (StatefulSet, 2), (Addresses, 4)] {
+        check(Setup::new(naming, size), |world| {
+            let (pods, last) = (Vec::from_iter(0..size), size - 1);
+            world.run(seconds(5));
+            world.spawn(0, move |fleet| async move { fleet.remove_member(&format!("pod-{last}")).await });
+            until_announced(world, last);
+            pods.iter().for_each(|&pod| world.stall_disk(pod));
+            world.stop(&pods, Exit::LosesPower);
+            (0..size / 2).for_each(|pod| world.pods[pod].directory.remove());
+            pods.iter().for_each(|&pod| world.repair_disk(pod));
+            pods.iter().try_for_each(|&pod| world.start(pod))?;
+            world.run(seconds(15));
+            assert!(view(world, last).contains("Keep these members running"), "{}", view(world, last));
+            world.spawn(last, |fleet| async move { fleet.go_on_without_majority().await });
+            Ok(())
+        });
     }
 }
 
@@ -518,7 +540,7 @@ fn until_announced(world: &mut World) {
 fn a_replaced_second_voter_that_has_missed_its_removal_starts_no_second_fleet() {
     check(Setup { existing_fleet: true, ..Setup::new(Addresses, 2) }, |world| {
         let mut removal = world.spawn(0, |fleet| async move { fleet.remove_member("pod-1").await });
-        until_announced(world);
+        until_announced(world, 1);
         world.fill_disk(1);
         world.run(seconds(10));
         assert_eq!(removal.try_recv(), Ok(Ok(())));
