@@ -48,6 +48,16 @@ pub enum Remark {
         /// Why, and what to do.
         why: String,
     },
+    /// The setting does not fit another one, which can cause an outage.
+    #[non_exhaustive]
+    Mismatch {
+        /// The key's path.
+        key: String,
+        /// The key's line.
+        line: u32,
+        /// What can happen, and what to do.
+        why: String,
+    },
 }
 
 impl Remark {
@@ -56,7 +66,8 @@ impl Remark {
         let (Remark::Unknown { key, .. }
         | Remark::Idle { key, .. }
         | Remark::Value { key, .. }
-        | Remark::Unsafe { key, .. }) = self;
+        | Remark::Unsafe { key, .. }
+        | Remark::Mismatch { key, .. }) = self;
         key
     }
 
@@ -65,7 +76,8 @@ impl Remark {
         let (Remark::Unknown { line, .. }
         | Remark::Idle { line, .. }
         | Remark::Value { line, .. }
-        | Remark::Unsafe { line, .. }) = self;
+        | Remark::Unsafe { line, .. }
+        | Remark::Mismatch { line, .. }) = self;
         *line
     }
 }
@@ -86,6 +98,7 @@ impl fmt::Display for Remark {
             Remark::Unsafe { key, line, why } => {
                 write!(f, "line {line}: DANGER: with {key}, both sides of a network split can have quorum: {why}")
             }
+            Remark::Mismatch { key, line, why } => write!(f, "line {line}: with this {key}, {why}"),
         }
     }
 }
@@ -451,6 +464,7 @@ impl Parsed {
         }
         remarks.extend(self.mistyped(config));
         remarks.extend(self.unsafe_votes(config));
+        remarks.extend(self.short_sync_timeout(config));
         remarks.sort_by_key(Remark::line);
         remarks
     }

@@ -1,6 +1,7 @@
 //! Values that Corosync accepts silently, although they cannot be what the administrator meant.
 
-use super::{Config, Parsed, Remark};
+use super::{Config, Parsed, Remark, heartbeat};
+use crate::quorum::arbiter::silence_limit;
 use crate::quorum::{Roster, TieBreaker};
 
 const YES_OR_NO: &[&str] = &["yes", "no"];
@@ -78,6 +79,20 @@ impl Parsed {
         };
         Some(Remark::Unsafe { key: key.to_owned(), line: self.lines.get(key).copied().unwrap_or(0), why })
     }
+
+    /// A new ring that stops waiting for the arbiter before that has given up on a lost node [QG-4.11].
+    pub(super) fn short_sync_timeout(&self, config: &Config) -> Option<Remark> {
+        let device = config.quorum.device.as_ref().filter(|device| device.model == "net")?;
+        let needed = Some(silence_limit(heartbeat(device.timeout))).filter(|needed| *needed > device.sync_timeout)?;
+        let keys = ["quorum.device.sync_timeout", "quorum.device.timeout"];
+        let (key, &line) = keys.into_iter().find_map(|key| self.lines.get_key_value(key))?;
+        let why = format!(
+            "the nodes that survive a crash can lose quorum before the arbiter gives them its vote. Set sync_timeout \
+            above {}",
+            needed.as_millis()
+        );
+        Some(Remark::Mismatch { key: key.clone(), line, why })
+    }
 }
 
 #[cfg(test)]
@@ -96,6 +111,15 @@ mod tests {
         let parsed = parse(&text, Mode::Legacy, &Accounts::default()).unwrap();
         let config = Config::resolve(parsed.clone(), Mode::Legacy, &Host::new("n1", [])).unwrap();
         parsed.remarks_in(&config).iter().map(ToString::to_string).collect()
+    }
+
+    #[test]
+    fn a_ring_must_wait_for_the_arbiter_as_long_as_that_waits_for_a_lost_node() {
+        let with = |keys| remarks(2, "", &format!("device {{\nmodel: net\n{keys}\nnet {{\nhost: a\n}}\n}}"), "");
+        for (keys, needed) in [("timeout: 90000", "above 108000"), ("sync_timeout: 5000", "above 12000")] {
+            assert!(matches!(&with(keys)[..], [told] if told.ends_with(needed)), "{:?}", with(keys));
+        }
+        assert_eq!([with(""), with("timeout: 90000\nsync_timeout: 120000")].concat(), [""; 0]);
     }
 
     #[test]

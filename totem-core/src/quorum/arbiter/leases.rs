@@ -12,6 +12,11 @@ use crate::wire::NodeId;
 /// arbiter lists it only for clients that do.
 pub(super) const LEASES: u16 = 0x4d4c;
 
+/// How long after a client's last message the arbiter may give its vote to others.
+pub(crate) fn silence_limit(heartbeat: Duration) -> Duration {
+    heartbeat.mul_f64(1.5)
+}
+
 /// The vote of a client whose connection has ended.
 #[derive(Clone, Debug)]
 pub(super) struct Lease {

@@ -16,6 +16,7 @@ pub(crate) use client::lease_length;
 pub use client::{ArbiterClient, ClientOptions};
 pub use decision::{LmsResult, Report, ffsplit, is_stable, lms};
 pub use framing::Framing;
+pub(crate) use leases::silence_limit;
 pub use server::{Arbiter, ArbiterOutput, ClientId};
 pub use terms::{Algorithm, ArbiterError, Heuristics, Kind, ListType, Preference, Vote};
 pub use wire::{ListedNode, MAX_MESSAGE, Message};

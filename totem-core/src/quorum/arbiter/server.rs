@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::leases::{LEASES, Lease};
+use super::leases::{LEASES, Lease, silence_limit};
 use super::{Algorithm, ArbiterError, Framing, Heuristics, Kind, ListType, Message, Preference, Report, Vote};
 use crate::wire::{NodeId, RingId};
 
@@ -126,7 +126,7 @@ impl Arbiter {
     pub fn handle_bytes(&mut self, now: Duration, id: ClientId, bytes: &[u8]) {
         let Some(client) = self.client(id) else { return };
         client.framing.push(bytes);
-        client.silent_until = now + client.heartbeat.mul_f64(1.5);
+        client.silent_until = now + silence_limit(client.heartbeat);
         loop {
             let Some(client) = self.client(id) else { return };
             match client.framing.next_message() {
@@ -273,7 +273,7 @@ impl Arbiter {
             && let (None, Some(algorithm)) = (refused, algorithm)
         {
             client.heartbeat = Duration::from_millis(heartbeat.into());
-            let grace_end = started.map(|at| at + client.heartbeat.mul_f64(1.5)).filter(|end| now < *end);
+            let grace_end = started.map(|at| at + silence_limit(client.heartbeat)).filter(|end| now < *end);
             client.session = Some(Session {
                 algorithm,
                 preference,
