@@ -181,7 +181,9 @@ impl fmt::Display for Status {
         match self.may_confirm(&[]) {
             Ok(format) => write!(
                 f,
-                "The upgrade to format {format} can be confirmed; until then each node can go back to the old release."
+                "The upgrade to format {format} can be confirmed; until then each node can go back to a release with \
+                format {}.",
+                self.confirmed
             ),
             Err(why) => write!(f, "The upgrade to format {} cannot be confirmed yet: {why}.", self.newest),
         }

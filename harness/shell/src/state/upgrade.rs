@@ -27,7 +27,7 @@ pub struct Arguments {
 
 #[derive(Subcommand)]
 enum Action {
-    /// Let the cluster use the new features of the release. After that, nodes with the old release cannot take part any
+    /// Let the cluster use the new features of the release. After that, releases with an older format cannot take part any
     /// more.
     Confirm {
         /// Nodes that are gone for good, or will be upgraded before they return.
