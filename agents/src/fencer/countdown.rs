@@ -28,6 +28,16 @@ impl Fencer {
         self.peers_settled = settled;
     }
 
+    /// Begins the waits for watchdogs anew, because their targets may have had quorum until now.
+    #[doc(hidden)]
+    pub fn restart_watchdog_waits(&mut self) {
+        let wait = self.watchdog.unwrap_or_default();
+        for countdown in self.operations.values_mut().filter_map(|it| it.owned.as_mut()?.watchdog.as_mut()) {
+            countdown.wait = countdown.wait.max(wait);
+            countdown.left = countdown.wait;
+        }
+    }
+
     /// Makes the operation succeed once its target cannot have fed its watchdog for `wait`.
     pub(super) fn await_watchdog(&mut self, now: Duration, id: &OperationId, wait: Duration) {
         let Some(owned) = self.operations.get_mut(id).and_then(|o| o.owned.as_mut()) else { return };
@@ -37,12 +47,12 @@ impl Fencer {
 
     /// Updates all countdowns after a membership change.
     pub(super) fn follow_targets(&mut self, now: Duration, joined: bool) {
+        // The peer that joined may have given a target quorum.
+        if joined {
+            self.restart_watchdog_waits();
+        }
         let owned = self.operations.iter().filter(|(_, operation)| operation.owned.is_some());
         for id in owned.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
-            // Start again: the peer that joined may have given the target quorum until now.
-            if let Some(countdown) = self.countdown(&id).filter(|_| joined) {
-                countdown.left = countdown.wait;
-            }
             self.follow_target(now, &id);
         }
     }

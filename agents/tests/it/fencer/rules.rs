@@ -160,6 +160,21 @@ fn the_wait_for_a_watchdog_fails_at_once_after_an_interruption() {
 }
 
 #[test]
+fn a_restarted_wait_for_a_watchdog_takes_the_whole_current_time() {
+    let mut c = Cluster::new(&["n1"]);
+    c.fencers.get_mut("n1").unwrap().set_watchdog(START, Some(Duration::from_secs(10)));
+    c.request("n1", Request::new("x", "n3", "reboot", 60));
+    c.run(Duration::from_secs(8));
+    let fencer = c.fencers.get_mut("n1").unwrap();
+    fencer.set_watchdog(c.net.now, Some(Duration::from_secs(15)));
+    fencer.restart_watchdog_waits();
+    c.run(Duration::from_secs(14));
+    assert!(c.verdicts.is_empty());
+    c.run(Duration::from_secs(2));
+    assert!(c.verdicts[0].result.is_ok());
+}
+
+#[test]
 fn a_live_target_self_fences_with_its_watchdog() {
     let mut c = Cluster::new(&["n1", "n3"]);
     for fencer in c.fencers.values_mut() {

@@ -59,6 +59,7 @@ impl Services {
             Output::Rivals(ids) => self.replica.set_rivals(ids.into_iter().map(MemberId).collect()),
             Output::Nodes(names) => self.fencer.set_watchdog_nodes(names),
             Output::Wait(wait) => self.fencer.set_watchdog(now, wait),
+            Output::RestartWaits => self.fencer.restart_watchdog_waits(),
             Output::Shutdown => self.controller.shutdown(now),
             Output::BeginForcedStop => self.begin_forced_stop(now),
             Output::ForgetForcedStop => self.forced_stop = Default::default(),

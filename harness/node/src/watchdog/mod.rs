@@ -108,6 +108,8 @@ pub(crate) enum Output {
     Nodes(BTreeSet<String>),
     /// For the fencer: after what time they do.
     Wait(Option<Duration>),
+    /// For the fencer: that time begins anew.
+    RestartWaits,
     /// This node has to leave the cluster.
     Shutdown,
     /// Stop all resources without the coordinator.
@@ -172,12 +174,12 @@ impl Watchdog {
     /// A quorum device has cast its first vote, or has met another kind of arbiter.
     pub(crate) fn handle_arbiter(&mut self, cx: &Context<'_>, has_leases: bool) {
         self.arbiter_has_leases = Some(has_leases);
+        self.review(cx);
         if !has_leases {
             // Between two connections such an arbiter may have given the vote to a lost node, while this one kept its
             // quorum. So the time that has been waited for that node's watchdog proves nothing.
-            self.outbox.push(Output::Wait(None));
+            self.outbox.push(Output::RestartWaits);
         }
-        self.review(cx);
     }
 
     pub(crate) fn handle_ring_state(&mut self, cx: &Context<'_>, settled: bool) {
@@ -228,14 +230,12 @@ mod tests {
     use super::{Output, Watchdog};
     use crate::context::Fixture;
 
-    /// Each review ends with the wait, so one more means that watchdogs have not counted in between.
     #[test]
-    fn only_a_new_connection_to_an_arbiter_without_leases_interrupts_the_wait() {
-        for (has_leases, expected) in [(true, 1), (false, 2)] {
+    fn only_a_new_connection_to_an_arbiter_without_leases_restarts_the_wait() {
+        for has_leases in [true, false] {
             let mut watchdog = Watchdog::new(1, Default::default());
             watchdog.handle_arbiter(&Fixture::new(2, "").at(0), has_leases);
-            let waits = watchdog.outbox().take().into_iter().filter(|it| matches!(it, Output::Wait(_)));
-            assert_eq!(waits.count(), expected);
+            assert_eq!(matches!(watchdog.outbox().take().last(), Some(Output::RestartWaits)), !has_leases);
         }
     }
 }
