@@ -72,10 +72,11 @@ impl fmt::Display for View {
                 Primary::NoMemory { .. } if !self.awaited.is_empty() => write!(
                     f,
                     "they cannot act: at least half of the state directories are damaged or empty, and the vote of {} \
-                     was being changed, so the fleet may have gone on with other voters. Keep these members running, \
-                     and start all that were added since, with their volumes. If there is none with a state, call \
-                     go_on_without_majority. Otherwise, if this lasts, stop the member that was being removed, and \
-                     restart the empty ones with the current list of members and Config::existing_fleet",
+                     was being changed, so the fleet may have gone on with other voters. Mount missing volumes, and \
+                     start all other members that have a state. If one of those does not join, stop the members that \
+                     were removed, and restart the rest with the current list and Config::existing_fleet. Only if no \
+                     absent member has a state, keep these running and accept a possible loss with \
+                     go_on_without_majority",
                     self.awaited.join(", ")
                 )?,
                 Primary::NoMemory { remember, needed } => write!(

@@ -529,7 +529,7 @@ fn an_interrupted_removal_with_half_of_the_volumes_lost_keeps_the_data_if_the_ad
             pods.iter().for_each(|&pod| world.repair_disk(pod));
             pods.iter().try_for_each(|&pod| world.start(pod))?;
             world.run(seconds(15));
-            assert!(view(world, last).contains("Keep these members running"), "{}", view(world, last));
+            assert!(view(world, last).contains("keep these running"), "{}", view(world, last));
             world.spawn(last, |fleet| async move { fleet.go_on_without_majority().await });
             Ok(())
         });
