@@ -41,7 +41,7 @@ def _sides(pairs: dict[Row, list[float]]) -> tuple[Figures, Figures]:
 def failover(metronome: Path, with_peer: bool) -> tuple[Figures, Figures]:
     def side(stack: str) -> Figures:
         text = benchmark(PEERS / "failover.py", metronome, stack)
-        failures = {"killed": "all processes of a node are killed", "power-loss": "a node loses power"}
+        failures = {"killed": "all processes of a node are killed", "power-loss": "a node loses power and is fenced"}
         return {Row(label, "s"): _numbers(f"^{name} #", text)[0] for name, label in failures.items()}
 
     return side("metronome"), side("pacemaker") if with_peer else {}
