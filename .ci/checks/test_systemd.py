@@ -342,11 +342,11 @@ class Daemons(OnSystemd):
 class Sbd(OnSystemd):
     """Debian's sbd and its unit, as with metronome-in-place. Its watchdog is a plain file."""
 
-    def boot_with(self, settings: str) -> None:
+    def boot_with(self, settings: str, units: dict[str, str] | None = None) -> None:
         needs("sbd")
         folder = PACKAGING / "in-place/units"
         in_place = {str(path.relative_to(folder)): path.read_text() for path in folder.rglob("*") if path.is_file()}
-        self.boot({**packaged("metronome"), **in_place,
+        self.boot({**packaged("metronome"), **in_place, **(units or {}),
                    "sbd.service.d/metronome.conf": (PACKAGING / "sbd/sbd.conf").read_text(),
                    "metronome.service.d/sbd.conf": "[Unit]\nRequires=sbd.service\n",
                    "slow.service": "[Unit]\nAfter=corosync.service\nBefore=pacemaker.service\n"
@@ -414,6 +414,15 @@ class Sbd(OnSystemd):
         self.ctl("kill --kill-whom=main --signal=TERM metronome")
         self.becomes("sbd", "inactive")
         self.lab.must(1, "grep -q V /run/watchdog")
+
+    def test_a_restart_during_the_start_of_pacemaker_service_brings_the_node_online(self) -> None:
+        self.boot_with("", {"pacemaker.service.d/slow.conf": "[Service]\nExecStartPost=/bin/sleep 4\n"})
+        self.ctl("start metronome")
+        self.lab.until(lambda: self.show("pacemaker", "SubState") == "start-post", 60, "pacemaker.service starts")
+        self.ctl("restart metronome")
+        self.eventually("test ! -e /run/metronome.ring-only")
+        self.becomes("pacemaker", "active")
+        self.lab.until(self.lab.online, 60, "the node is online")
 
     def test_the_node_does_not_run_without_it(self) -> None:
         for settings in "SBD_DEVICE=/run/none\nSBD_OPTS=-T -s 1", "SBD_WATCHDOG_DEV=/run/none":
