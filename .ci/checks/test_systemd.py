@@ -346,12 +346,13 @@ class Sbd(OnSystemd):
         needs("sbd")
         folder = PACKAGING / "in-place/units"
         in_place = {str(path.relative_to(folder)): path.read_text() for path in folder.rglob("*") if path.is_file()}
-        self.boot({**packaged("metronome"), **in_place, **(units or {}),
+        self.boot({**packaged("metronome"), **in_place,
                    "sbd.service.d/metronome.conf": (PACKAGING / "sbd/sbd.conf").read_text(),
                    "metronome.service.d/sbd.conf": "[Unit]\nRequires=sbd.service\n",
                    "slow.service": "[Unit]\nAfter=corosync.service\nBefore=pacemaker.service\n"
                                    f"{EMPTY}ExecStart=/bin/sleep 40\n",
-                   "end-sbd.service": "[Service]\nExecStart=/bin/sh -c 'kill `cat /run/sbd.pid`'\n"},
+                   "end-sbd.service": "[Service]\nExecStart=/bin/sh -c 'kill `cat /run/sbd.pid`'\n",
+                   **(units or {})},
                   {"sbd.service": "/lib/systemd/system/sbd.service"})
         self.lab.must(1, "ln -sf metronome /usr/sbin/corosync && ln -sf metronome /usr/sbin/pacemakerd")
         self.lab.write(1, "/usr/lib/metronome/run-sbd", (PACKAGING / "sbd/run-sbd").read_text())
@@ -415,14 +416,17 @@ class Sbd(OnSystemd):
         self.becomes("sbd", "inactive")
         self.lab.must(1, "grep -q V /run/watchdog")
 
-    def test_a_restart_during_the_start_of_pacemaker_service_brings_the_node_online(self) -> None:
-        self.boot_with("", {"pacemaker.service.d/slow.conf": "[Service]\nExecStartPost=/bin/sleep 4\n"})
+    def test_a_node_that_leaves_while_pacemaker_service_starts_stays_down(self) -> None:
+        unit = (PACKAGING / "in-place/units/pacemaker.service").read_text()
+        slow = unit.replace("ExecStartPost=", "ExecStartPost=/bin/sleep 5\nExecStartPost=", 1)
+        # Without sbd.pid, the end of the node queues no stop job that would cancel the start.
+        self.boot_with("", {"pacemaker.service": slow, "metronome.service.d/sbd.conf": ""})
         self.ctl("start metronome")
         self.lab.until(lambda: self.show("pacemaker", "SubState") == "start-post", 60, "pacemaker.service starts")
-        self.ctl("restart metronome")
-        self.eventually("test ! -e /run/metronome.ring-only")
-        self.becomes("pacemaker", "active")
-        self.lab.until(self.lab.online, 60, "the node is online")
+        self.ctl("kill --kill-whom=main --signal=TERM metronome")
+        self.lab.until(lambda: self.show("pacemaker", "SubState") != "start-post", 60, "its start ends")
+        time.sleep(2)
+        self.assertEqual(self.show("metronome", "ActiveState"), "inactive")
 
     def test_the_node_does_not_run_without_it(self) -> None:
         for settings in "SBD_DEVICE=/run/none\nSBD_OPTS=-T -s 1", "SBD_WATCHDOG_DEV=/run/none":

@@ -68,23 +68,12 @@ fn ring_will_stop() -> bool {
     jobs.split_whitespace().any(|word| matches!(word, "stop" | "restart"))
 }
 
-/// Whether `pacemaker.service` has failed, or has ended with nothing queued for it. It ends so if the node is restarted
-/// during its start: that start then counts for the new node, although its process follows the old one.
-fn resources_unit_is_down() -> bool {
-    match systemctl(&["is-active", RESOURCES_UNIT]).trim() {
-        "failed" => true,
-        "inactive" => systemctl(&["list-jobs", "--no-legend", RESOURCES_UNIT]).trim().is_empty(),
-        _ => false,
-    }
-}
-
-/// Starts `pacemaker.service` again if it is down while the node waits for it. Returns whether it has tried.
+/// Starts `pacemaker.service` again if it has failed while the node waits for it. Returns whether it has tried.
 ///
 /// `Restart=` in that unit would also restart the node, which requires it, and so the ring.
 fn retry_failed_start() -> bool {
-    // The unit ends after the resources have stopped, so that is checked again afterwards.
-    let waits = || ring_only::is_requested() && !ring_only::is_drained();
-    let has_failed = waits() && resources_unit_is_down() && waits();
+    let waits = ring_only::is_requested() && !ring_only::is_drained();
+    let has_failed = waits && systemctl(&["is-failed", RESOURCES_UNIT]).trim() == "failed";
     if has_failed {
         // A stop that is queued stays.
         systemctl(&["start", "--no-block", "--job-mode=fail", RESOURCES_UNIT]);
