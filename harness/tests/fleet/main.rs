@@ -443,9 +443,13 @@ fn a_list_changes_from_process_to_process() {
         for n in [0, 1] {
             fleets.remove(n).leave().await;
             fleets.insert(n, join(&three[n].0, &four).await.unwrap());
-            until("all are here", async || fleets[n].view().members.len() == 4).await;
+            // Until then, the next restart could leave half of the voters without the state, which ends the lease.
+            together(&Vec::from_iter(&fleets)).await;
         }
         until("the new one votes", async || fleets[0].look(|services| services.voters().len()).await == Some(4)).await;
+        // Members repeat their lists every second. Until n4 has seen that most list it, it asks to be admitted, and so
+        // would not be dropped. No call shows that.
+        tokio::time::sleep(LONG).await;
         deadline(!kept.is_finished(), "the turn was lost");
 
         // Revert the list while it is running.
