@@ -1,11 +1,11 @@
 //! The corrections of one graph, and the rules for single actions, most of which keep a service from running twice.
 
-use super::guests::{disconnected_guests, probed};
+use super::guests::{launcher_probes, probed, unprobed_guests};
 use super::migrations::Pool;
 use super::presence::{Level, action_of, is_connected, is_planned, planned, presences};
 use super::revisions::{Revision, Revisions};
 use super::{correct_orderings, deadlocks};
-use crate::scheduler::actions::{first, is_discoverable, is_unfenced, launcher};
+use crate::scheduler::actions::{first, is_unfenced};
 use crate::scheduler::graph::{Action, CompactGraph, ElementKind};
 use crate::scheduler::model::{
     ActionFlags, ActionIx, ActionKey, EntryIx, Model, Needs, NodeFlags, NodeIx, QuorumPolicy, ResourceFlags,
@@ -56,8 +56,7 @@ impl Model {
 
     pub(super) fn decide_with_safeguards(&mut self, makes_all_revisions: bool) -> (CompactGraph, Safeguards) {
         let mut graph = self.decide_compact();
-        let is_unprobed = |&n: &NodeIx| self[n].histories.is_empty() && self[n].is(NodeFlags::PROBES_ALLOWED);
-        let unprobed: Vec<NodeIx> = disconnected_guests(self).filter(is_unprobed).collect();
+        let unprobed = unprobed_guests(self);
         let uncertain = with_failed_probes(self);
         let mut safeguards = Safeguards { makes_all_revisions, ..Safeguards::default() };
         for step in &graph.steps {
@@ -186,12 +185,8 @@ impl Safeguards {
 
     /// A guest counts as fenced only when the probes of its launcher have not found it elsewhere.
     fn fence_after_probes(&mut self, m: &Model, fencing: ActionIx) {
-        let Some(launcher) = m[fencing].node.and_then(|node| launcher(m, node)) else { return };
-        for &a in m[launcher].actions.iter().filter(|&&a| is_planned(m, a)) {
-            if m[a].key == ActionKey::of(Task::Monitor) {
-                self.order(a, fencing);
-            }
-        }
+        let probes = m[fencing].node.into_iter().flat_map(|node| launcher_probes(m, node));
+        probes.for_each(|probe| self.order(probe, fencing));
     }
 
     /// Blocks the unfencing of a node with a second copy of a resource that may not be stopped. It waits for the probes
@@ -358,38 +353,4 @@ impl Safeguards {
             );
         }
     }
-
-    /// A start or promotion waits for the stop of a guest that has not been probed, or is blocked if there is none.
-    fn wait_for_guests(&mut self, m: &Model, a: ActionIx, unprobed: &[NodeIx]) {
-        let Some(r) = m[a].resource.filter(|&r| m[r].is(ResourceFlags::NEEDS_FENCING)) else { return };
-        let may_conflict = |&guest: &NodeIx| match m[a].task {
-            Task::Start => m[r].active.is_empty() && is_discoverable(m, r, guest),
-            Task::Promote => m.leaves(m.top(r)).into_iter().any(|it| is_discoverable(m, it, guest)),
-            _ => false,
-        };
-        let guests: Vec<NodeIx> = unprobed.iter().copied().filter(may_conflict).collect();
-        if guests.is_empty() || (m[a].task == Task::Start && has_room_beside(m, r, &guests)) {
-            return;
-        }
-        for (guest, launcher) in guests.into_iter().filter_map(|guest| Some((guest, launcher(m, guest)?))) {
-            if let Some(stop) = first(m, launcher, Task::Stop, None).filter(|&stop| is_planned(m, stop)) {
-                self.order(stop, a);
-            } else {
-                let name = m.node_name(guest);
-                self.blocked.insert(a, format!("the guest {name} runs, but is not connected and cannot be probed"));
-            }
-        }
-    }
-}
-
-/// Whether an instance of an anonymous clone may start although each of these guests may run one. Those with lower
-/// numbers get the remaining room first.
-fn has_room_beside(m: &Model, r: ResourceIx, guests: &[NodeIx]) -> bool {
-    if m[r].is(ResourceFlags::UNIQUE) {
-        return false;
-    }
-    let Some(clone) = m[m.top(r)].clone_state() else { return true };
-    let starts = |it: ResourceIx| it <= r && m[it].assigned_node().is_some_and(|node| !guests.contains(&node));
-    let counted = survivors::instances(m, r).filter(|&it| !m[it].active.is_empty() || starts(it));
-    usize::try_from(clone.clone_max).is_ok_and(|limit| counted.count() + guests.len() <= limit)
 }
