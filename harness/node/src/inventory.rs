@@ -56,6 +56,11 @@ impl Definition {
         self.parameters.get(name).is_some_and(|it| it == value)
     }
 
+    /// The source of a migration, if these are the parameters of one.
+    pub(crate) fn migration_source(&self) -> Option<&str> {
+        self.parameters.get("CRM_meta_migrate_source").map(String::as_str)
+    }
+
     pub(crate) fn primitive(&self, id: &str) -> Primitive {
         Primitive {
             id: id.to_owned(),

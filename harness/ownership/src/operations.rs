@@ -200,6 +200,39 @@ impl Record {
         }
     }
 
+    /// An inventory says that a migration from `source` may reach the machine of an operation. Call this after
+    /// [`Record::note_active`].
+    pub fn note_incoming(&mut self, operation: Operation, source: Name) {
+        if self.rules.has(Rule::RestoreMigration) {
+            self.incoming.retain(|(known, _)| known.place() != operation.place());
+            self.incoming.push((operation, source));
+            self.restore_migrations();
+        }
+    }
+
+    /// Makes the two claims of each inherited migration again, if all replicas have lost them ([OW-4.5]). A merge drops
+    /// that of the source unless an in-sync replica has it, so this is repeated until this node is one.
+    pub(crate) fn restore_migrations(&mut self) {
+        let mut incoming = std::mem::take(&mut self.incoming);
+        incoming.retain(|(it, _)| self.owners(&it.resource).any(|owner| *owner == it.machine));
+        for (Operation { machine, resource, guests, .. }, source) in incoming.clone() {
+            let is_down = self.is_settled()
+                && self.is_absent_node(&source)
+                && self.unaccounted().chain(self.owners(&resource)).all(|it| *it != source);
+            if !is_down && !self.has_source(&resource, &machine) {
+                let (role, own) = (Role::Started, self.new_id());
+                let claims = vec![
+                    (own, Claim { machine: source, role, source: None, has_arrived: false }),
+                    (self.new_id(), Claim { machine, role, source: Some(own), has_arrived: false }),
+                ];
+                self.publish(Update::Claim { resource, claims, guests });
+            }
+        }
+        if !self.is_in_sync() {
+            self.incoming = incoming;
+        }
+    }
+
     /// Refuses an operation that was allowed to run, but has not begun.
     pub fn cancel(&mut self, resource: &str, machine: Name, call: u32, refusal: Refusal) {
         self.with_queue(&(resource.into(), machine), |record, queue| {

@@ -1,6 +1,6 @@
 //! One node's replica of the table, and how replicas are merged after a change of the membership ([OW-5]).
 
-use crate::operations::{Queues, Refusal};
+use crate::operations::{Operation, Queues, Refusal};
 use crate::rules::{Rule, Rules};
 use crate::table::{Claim, Id, Name, Role, Table, Update};
 use serde::{Deserialize, Serialize};
@@ -94,6 +94,8 @@ pub struct Record {
     knowledge: Knowledge,
     /// Its request to become an in-sync replica.
     entering: Option<Id>,
+    /// The inherited migrations whose claims a merge may still drop: an operation on each target, and its source.
+    pub(crate) incoming: Vec<(Operation, Name)>,
     /// The sequence of the last view with quorum in which it has merged.
     last_quorum: u64,
 }
@@ -116,6 +118,7 @@ impl Record {
             is_in_sync: false,
             knowledge: Knowledge::Partial,
             entering: None,
+            incoming: Vec::new(),
             last_quorum: 0,
         }
     }
@@ -197,6 +200,7 @@ impl Record {
                         (self.entering, self.is_in_sync) = (None, self.is_complete());
                         if self.is_in_sync {
                             self.knowledge = Knowledge::Complete;
+                            self.incoming.clear();
                         }
                     }
                     // Otherwise a member may lack this claim, or this one a rival's. It is repeated after the merge.
@@ -272,6 +276,7 @@ impl Record {
         self.table.retain_claims(|_, _, claim| claim.machine == self.me);
         (self.view, self.merge, self.is_suspended) = (View::default(), None, true);
         (self.is_in_sync, self.entering, self.last_quorum) = (false, None, 0);
+        self.incoming.clear();
         self.run_unchecked();
     }
 
@@ -390,6 +395,7 @@ impl Record {
                 self.table.witnesses.clone_from(&self.view.members);
             }
         }
+        self.restore_migrations();
         // Last, so that the waiting operations are checked against the merged table.
         self.request_again();
     }

@@ -23,6 +23,8 @@ pub(crate) enum Rule {
     KeepDuringMigration,
     /// [OW-4.3]
     AwaitArrival,
+    /// [OW-4.5]
+    RestoreMigration,
     /// [OW-5.2]
     ForgetAfterDeparture,
     /// [OW-5.2]

@@ -69,6 +69,8 @@ pub(crate) enum Output {
         remote: Option<String>,
         name: String,
         role: Role,
+        /// The node from which a migration may still bring it.
+        source: Option<String>,
     },
     /// An entry has ended without a result.
     Release {
@@ -196,7 +198,13 @@ impl Machines {
     }
 
     fn add_entry(&mut self, remote: Option<&str>, name: &str, entry: Entry<Definition>) {
-        self.outbox.push(Output::Claim { remote: remote.map(str::to_owned), name: name.to_owned(), role: entry.role });
+        let source = entry.definition.migration_source().filter(|_| entry.state == State::Incoming).map(str::to_owned);
+        self.outbox.push(Output::Claim {
+            remote: remote.map(str::to_owned),
+            name: name.to_owned(),
+            role: entry.role,
+            source,
+        });
         self.needs_review = true;
         if let Some(machine) = self.get(remote) {
             machine.inventory.insert(name, entry);

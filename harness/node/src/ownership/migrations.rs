@@ -30,6 +30,15 @@ fn shows_stopped(cib: &Document, history: XmlNode) -> bool {
     })
 }
 
+/// Empties a history that shows a resource as stopped.
+fn doubt_stop(cib: &mut Document, resource: &str, node: &str) {
+    let state = states(cib).find(|&state| cib.attr(state, "uname") == Some(node));
+    let history = state.and_then(|state| history_in(cib, state, resource)).filter(|&it| shows_stopped(cib, it));
+    for entry in history.into_iter().flat_map(|it| cib.children(it)).collect::<Vec<_>>() {
+        cib.remove(entry);
+    }
+}
+
 /// Whether a source has begun a migration to this node, and has not been stopped since.
 fn shows_migration(cib: &Document, resource: &str, target: &str) -> bool {
     let others = states(cib).filter(|&state| cib.attr(state, "uname") != Some(target));
@@ -45,14 +54,14 @@ impl Ownership {
         let mut hidden = Vec::new();
         for (resource, target) in record.targets().filter(|_| self.is_shared()) {
             let node = name_of_machine(cx, target);
-            if record.has_source(resource, target) {
-                hidden.extend((!shows_migration(cib, resource, &node)).then(|| (resource.clone(), target.clone())));
-                continue;
-            }
-            let state = states(cib).find(|&state| cib.attr(state, "uname") == Some(&node));
-            let history = state.and_then(|state| history_in(cib, state, resource)).filter(|&it| shows_stopped(cib, it));
-            for entry in history.into_iter().flat_map(|it| cib.children(it)).collect::<Vec<_>>() {
-                cib.remove(entry);
+            if !record.has_source(resource, target) {
+                doubt_stop(cib, resource, &node);
+            } else if !shows_migration(cib, resource, &node) {
+                hidden.push((resource.clone(), target.clone()));
+                // The source may have been probed before its claim was restored ([OW-4.5]).
+                for source in record.owners(resource).filter(|&owner| owner != target) {
+                    doubt_stop(cib, resource, &name_of_machine(cx, source));
+                }
             }
         }
         self.hidden_migrations = HiddenMigrations(hidden);

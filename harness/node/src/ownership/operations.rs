@@ -120,10 +120,21 @@ impl Ownership {
         self.record.handle_result(&operation, outcome);
     }
 
-    /// An earlier process or connection has left an entry.
-    pub(crate) fn claim_entry(&mut self, cx: &Context<'_>, remote: Option<&str>, resource: &str, role: Role) {
-        let operation = self.operation_on(cx, remote, resource, 0);
+    /// An earlier process or connection has left an entry, perhaps for a migration from the node `source`.
+    pub(crate) fn claim_entry(
+        &mut self,
+        cx: &Context<'_>,
+        remote: Option<&str>,
+        resource: &str,
+        role: Role,
+        source: Option<&str>,
+    ) {
+        let mut operation = self.operation_on(cx, remote, resource, 0);
         self.record.note_active(&operation, role);
+        if let Some(source) = source.filter(|_| self.is_shared()).map(|name| machine_named(cx, name)) {
+            operation.guests.extend(self.with_launcher(cx, &source));
+            self.record.note_incoming(operation, source);
+        }
     }
 
     /// Earlier processes have left nothing on this machine but the entries that are claimed.

@@ -31,7 +31,9 @@ impl Services {
             Output::Entry { remote, name, resource } => {
                 self.send_to_remote(&remote, &ToRemote::Later(Later::Entry(name, resource).encode()))
             }
-            Output::Claim { remote, name, role } => self.ownership.claim_entry(&cx, remote.as_deref(), &name, role),
+            Output::Claim { remote, name, role, source } => {
+                self.ownership.claim_entry(&cx, remote.as_deref(), &name, role, source.as_deref());
+            }
             Output::Release { remote, name } => self.ownership.release_claims(&cx, remote.as_deref(), &name),
             Output::Controller(call) => self.tell_controller(now, call),
         }

@@ -128,7 +128,8 @@ struct Node {
     running: VecDeque<u32>,
     /// What the oldest of them saw when it began.
     seen: Option<Role>,
-    inventory: Inventory<()>,
+    /// An entry names the source of the migration that has made it.
+    inventory: Inventory<Option<usize>>,
     watchdogs: Watchdogs,
     disk: Promises,
     unstored: Option<Promises>,
@@ -161,8 +162,6 @@ struct World {
     slow: [Set; 2],
     rings: u8,
     boots: [u8; NODES],
-    /// The nodes that have lost their memory since the first migration, if there was one.
-    restarted: Option<Set>,
 }
 
 fn operation(node: usize, call: u32, order: Order) -> Operation {
@@ -216,14 +215,13 @@ impl Node {
     /// Takes over from an earlier process of the same boot.
     fn inherit(&mut self, at: usize, earlier: &Node) {
         for (name, entry) in earlier.inventory.entries() {
-            self.inventory.insert(name, Entry { state: State::Known, has_run: true, ..*entry });
+            self.inventory.insert(name, Entry { has_run: true, ..*entry });
             self.record.note_active(&operation(at, 0, Order::Probe), entry.role);
+            if let Some(source) = entry.definition.filter(|_| entry.state == State::Incoming) {
+                self.record.note_incoming(operation(at, 0, Order::Probe), self::name(source));
+            }
         }
         self.watchdogs.inherit(earlier.watchdogs.is_bound(), !self.inventory.entries().is_empty());
-    }
-
-    fn expect_migration(&mut self) {
-        self.inventory.expect(&name(SERVICE), ());
     }
 
     fn oldest(&self) -> Option<(u32, Order)> {
@@ -243,7 +241,6 @@ impl World {
             slow: [0; 2],
             rings: 0,
             boots: [0; NODES],
-            restarted: None,
         }
     }
 
@@ -264,7 +261,6 @@ impl World {
                     node.running.push_back(call);
                     if let Some((_, Order::MigrateTo(target))) = node.orders.iter().find(|it| it.0 == call) {
                         targets |= 1 << target;
-                        self.restarted.get_or_insert(0);
                     }
                 }
                 Output::Refuse(_, call, _) => node.orders.retain(|order| order.0 != call),
@@ -273,15 +269,17 @@ impl World {
         if node.running.front().copied() != oldest {
             node.seen = self.roles[at].filter(|_| node.oldest().is_some());
             match node.oldest() {
-                Some((_, Order::Start | Order::MigrateFrom)) => node.inventory.begin(&name(SERVICE), Role::Started, ()),
-                Some((_, Order::Promote)) => node.inventory.begin(&name(SERVICE), Role::Promoted, ()),
+                Some((_, Order::Start | Order::MigrateFrom)) => {
+                    node.inventory.begin(&name(SERVICE), Role::Started, None)
+                }
+                Some((_, Order::Promote)) => node.inventory.begin(&name(SERVICE), Role::Promoted, None),
                 _ => {}
             }
         }
         while node.inventory.poll_change().is_some() {}
         // A source runs its agent only after the target has answered.
         for target in nodes_of(targets & self.with_ring_of(at)) {
-            self.with(target, Node::expect_migration);
+            self.with(target, |node| node.inventory.expect(&name(SERVICE), Some(at)));
         }
     }
 
@@ -392,17 +390,12 @@ impl World {
             node.record.handle_result(&operation(at, call, order), node.inventory.judge(&service, outcome));
             // A recurring monitor ends no entry.
             if call > 0 || matches!(outcome, Outcome::Active(_)) {
-                node.inventory.handle_result(&service, outcome, node.record.is_target(&service, &name(at)), || ());
+                node.inventory.handle_result(&service, outcome, node.record.is_target(&service, &name(at)), || None);
             }
             if matches!(outcome, Outcome::Active(_) | Outcome::Unpromoted) {
                 node.inventory.note_run(&service);
             }
         });
-    }
-
-    /// Some node has to remember a migration.
-    fn may_restart(&self, at: usize) -> bool {
-        self.restarted.is_none_or(|set| set | 1 << at != (1 << self.fencer.nodes()) - 1)
     }
 
     fn restart(&mut self, at: usize, loses_power: bool) {
@@ -429,7 +422,6 @@ impl World {
             node.broken.extend(broken.into_iter().filter(|&it| it == call));
         }
         self.fencing.take_if(|fencing| fencing.by == at && fencing.has_reset);
-        self.restarted = self.restarted.map(|set| set | 1 << at);
     }
 
     /// The nodes that are still alike after an action; `None` if it equals another one but for the names of such nodes.
@@ -605,9 +597,7 @@ impl Model for Cluster {
             actions.extend(world.can_deliver(at).then_some(Action::Deliver(at)));
             actions.extend(node.unstored.is_some().then_some(Action::Store(at)));
             if faults > 0 && node.ring.is_some() {
-                if world.may_restart(at) {
-                    actions.extend([Action::Reboot(at), Action::Restart(at)]);
-                }
+                actions.extend([Action::Reboot(at), Action::Restart(at)]);
                 actions.extend(node.record.is_in_sync().then_some(Action::Leave(at)));
                 actions.extend(node.watchdogs.is_bound().then_some(Action::Withdraw(at)));
                 let may_fence = |&target: &usize| match self.fencer {
@@ -621,8 +611,8 @@ impl Model for Cluster {
         }
         match world.fencing {
             Some(Fencing { has_reset: true, .. }) => actions.push(Action::Fenced),
-            Some(Fencing { target, .. }) if world.may_restart(target) => actions.push(Action::Reset),
-            _ => {}
+            Some(_) => actions.push(Action::Reset),
+            None => {}
         }
         for members in (1..1 << self.fencer.nodes()).filter(|_| views > 0) {
             let has_messages = nodes_of(members).any(|at| !world.nodes[at].outbox.is_empty());
@@ -710,6 +700,28 @@ fn a_restarted_source_keeps_its_migration_open() {
     assert_eq!(world.after(&[Action::Order(2, Order::Start)]).roles, [None, Some(Role::Started), None]);
 }
 
+/// All processes end while an agent migrates the resource, and that goes on.
+const FORGOTTEN: &[Action] = &[
+    ALL,
+    START,
+    Action::Slow(0, Part::Agents),
+    Action::Order(0, Order::MigrateTo(1)),
+    Action::Restart(0),
+    Action::Restart(1),
+    Action::Restart(2),
+];
+
+#[test]
+fn a_migration_outlasts_the_memory_of_all_nodes() {
+    for limits in if is_full() { &[[4, 0, 2, 0], [3, 1, 2, 0]][..] } else { &[[3, 0, 2, 0]] } {
+        let (beginnings, fencer) = (&[FORGOTTEN], Fencer::Device);
+        assert_eq!(
+            explore(Cluster { beginnings, bounds: bounds(*limits), without: None, is_clone: false, fencer }),
+            None
+        );
+    }
+}
+
 #[test]
 fn each_rule_is_needed() {
     const MIGRATING: &[Action] = &[ALL, START, Action::Slow(0, Part::Agents), Action::Order(0, Order::MigrateTo(1))];
@@ -723,7 +735,7 @@ fn each_rule_is_needed() {
         Action::Form(0b001, Forming::Direct),
         Action::Fence(0, 1),
     ];
-    let cases: [(Rule, Beginnings, [u8; 4]); 16] = [
+    let cases: [(Rule, Beginnings, [u8; 4]); 17] = [
         (Rule::Limit, &[RUNNING], [1, 0, 0, 0]),
         (Rule::AccountForAbsent, &[RUNNING], [1, 2, 1, 0]),
         (Rule::DecideAtDelivery, &[IDLE], [2, 0, 0, 1]),
@@ -734,6 +746,7 @@ fn each_rule_is_needed() {
         (Rule::TargetIsPresent, &[LEAVING], [3, 0, 2, 0]),
         (Rule::KeepDuringMigration, &[RUNNING], [4, 0, 0, 1]),
         (Rule::AwaitArrival, &[RUNNING], [2, 0, 0, 1]),
+        (Rule::RestoreMigration, &[FORGOTTEN], [3, 0, 1, 0]),
         (Rule::ForgetAfterDeparture, &[ALL_LEAVING], [2, 0, 2, 0]),
         (Rule::FenceWithQuorum, &[ONE_ALONE], [2, 1, 1, 0]),
         (Rule::PreferInSync, &[RUNNING], [1, 2, 1, 0]),

@@ -50,7 +50,6 @@ impl World {
             && self.fencer.is_quorum(members)
             && nodes_of(members).all(|at| at != target && self.nodes[at].outbox.is_empty())
             && matches!(self.nodes[by].watchdogs.promise_of(target as u32), Some(Promise::Given(_)))
-            && self.may_restart(target)
     }
 
     /// The wait ends. A target that was allowed to stop its watchdog has done so, and has kept its service.
@@ -68,7 +67,7 @@ impl World {
     /// Whether a confirmation would end a withdrawal.
     pub(super) fn may_confirm(&self, by: usize, target: usize) -> bool {
         let is_absent = self.nodes[by].ring.is_some_and(|ring| nodes_of(ring.1).all(|at| at != target));
-        is_absent && self.nodes[by].watchdogs.has_withdrawn(target as u32) && self.may_restart(target)
+        is_absent && self.nodes[by].watchdogs.has_withdrawn(target as u32)
     }
 
     pub(super) fn confirm(&mut self, by: usize, target: usize) {
