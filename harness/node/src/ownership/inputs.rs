@@ -175,15 +175,17 @@ impl Ownership {
     }
 
     /// Makes this node an in-sync replica as soon as a coordinator expects it to be up, and would fence it if it is
-    /// lost.
+    /// lost. If a member is leaving, there may be no coordinator until it has gone, and only an in-sync replica would
+    /// still know then that it need not be fenced ([OW-5.2]).
     fn join_replicas(&mut self, cx: &Context<'_>, watchdog: &Watchdog, fencer: &Fencer, connections: &Connections) {
         let Ownership { record, is_shutting_down, is_ping, .. } = &*self;
         let has_joined =
             matches!(cx.state(), State::NotDc | State::PolicyEngine | State::TransitionEngine | State::Idle);
+        let cannot_wait = !self.leaving.is_empty() && cx.cib_is_synchronized() && !self.is_taking_over;
         let has_quorum = cx.may_act();
         if record.is_in_sync() {
             (self.is_taking_over, self.may_be_fenced) = (false, false);
-        } else if has_joined && has_quorum && record.is_settled() && !is_shutting_down && !is_ping {
+        } else if (has_joined || cannot_wait) && has_quorum && record.is_settled() && !is_shutting_down && !is_ping {
             self.excuse_absent_nodes(cx, watchdog);
             // The result of a fencing can be lost with the node that asked for it.
             let has_ended = |id: &Name| fencer.history().iter().any(|it| it.id.0 == **id && it.state.is_final());

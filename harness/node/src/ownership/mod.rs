@@ -38,6 +38,8 @@ pub(crate) struct Ownership {
     support: Support,
     /// The members that have been in the group since the record's last view.
     stayed: BTreeSet<NodeId>,
+    /// The other members that have asked to shut down.
+    leaving: BTreeSet<NodeId>,
     /// Set from a transitional configuration until the new ring is synchronised.
     is_ring_changing: bool,
     /// The record was off, and this node has not been an in-sync replica since.
@@ -105,6 +107,7 @@ impl Ownership {
             record: Record::new(member(id), incarnation),
             support: Support::Unknown(Vec::new()),
             stayed: BTreeSet::new(),
+            leaving: BTreeSet::new(),
             is_ring_changing: false,
             is_taking_over: false,
             may_be_fenced: false,
@@ -154,7 +157,14 @@ impl Ownership {
     }
 
     pub(crate) fn note_departures(&mut self, left: impl Iterator<Item = NodeId>) {
-        left.for_each(|id| _ = self.stayed.remove(&id));
+        for id in left {
+            self.stayed.remove(&id);
+            self.leaving.remove(&id);
+        }
+    }
+
+    pub(crate) fn note_shutdown(&mut self, member: NodeId) {
+        self.leaving.insert(member);
     }
 
     /// This node is about to end, so the others need not fence it when it is gone. Returns whether they have to be

@@ -143,6 +143,7 @@ impl Services {
             // quorum.
             self.drain_promises(now);
         }
+        self.repeat_shutdown_request(joined);
         self.with_machines(now, |it, cx, claims| it.cancel_announcements(cx, claims, left));
         self.with_fencing(now, |it, _, _| it.handle_group(now, joined, left));
         self.ownership.note_departures(left.iter().copied());

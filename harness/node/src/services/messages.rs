@@ -125,6 +125,9 @@ impl Services {
                     self.fencing.note_connection(now, name, from);
                     self.fencer.handle_remote_connected(name);
                 }
+                if matches!(message, controller::Message::ShutdownRequest) && from != self.config.id {
+                    self.ownership.note_shutdown(from);
+                }
                 if let controller::Message::DeleteHistory(deletion) = &message
                     && [Receiver::Node(self.config.id), Receiver::All].contains(&to)
                 {

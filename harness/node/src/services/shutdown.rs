@@ -5,8 +5,10 @@ use crate::Wish;
 use crate::context::Context;
 use crate::shutdown::{Conditions, Hindrance, Output, Shutdown};
 use crate::watchdog::Watchdog;
+use crate::wire::Envelope;
 use agents::executor;
 use harness_ownership::Outcome;
+use policy_core::coordinator::controller::{Message, NodeId, Receiver};
 use std::time::Duration;
 
 impl Services {
@@ -47,6 +49,15 @@ impl Services {
     pub(super) fn exit_cleanly(&mut self, now: Duration) {
         self.shutdown.handle_controller_exit(now);
         self.with_watchdog_here(now, Watchdog::announce_departure);
+    }
+
+    /// Nodes that join after the controller has ended have missed its request to shut down, and would count this node as
+    /// lost. They have not got its status either, so they must do that if it leaves resources running.
+    pub(super) fn repeat_shutdown_request(&mut self, joined: &[NodeId]) {
+        if !joined.is_empty() && self.shutdown.is_leaving() && self.machines.is_idle() && !self.is_beside_pacemaker() {
+            self.shutdown.note_newcomer();
+            self.broadcast(Envelope::Controller(Receiver::All, Message::ShutdownRequest));
+        }
     }
 
     /// Takes the next step, if it can. Returns whether it has.

@@ -108,10 +108,11 @@ impl Services {
     /// Whether to feed this machine's watchdog. False if the others may count it as reset.
     ///
     /// Without quorum only an idle node goes on, and only if it has not lost its cluster: it waits for its first
-    /// quorum, or the others have shut down. One that was cut off may still receive a live migration.
+    /// quorum, or the others have shut down. One that was cut off may still receive a live migration. An idle node that
+    /// has shut down also goes on while no ring forms, as when all nodes leave at once.
     #[doc(alias = "may_feed_watchdog")]
     pub fn may_go_on(&self) -> bool {
-        self.watchdog.may_feed(self.is_quorate(), self.machines.is_idle())
+        self.watchdog.may_feed(self.is_quorate(), self.machines.is_idle(), self.shutdown.is_leaving())
     }
 
     /// Whether a node that ends with this exit code may stop its watchdog.

@@ -24,6 +24,8 @@ pub(crate) struct Shutdown {
     phase: Phase,
     /// Whether other programs [need the ring](crate::Services::keep_ring) after the resources have stopped.
     keeps_ring: bool,
+    /// A node has joined since the controller ended. It needs time to become an in-sync replica.
+    has_newcomer: bool,
     outbox: Outbox<Output>,
 }
 
@@ -130,6 +132,10 @@ impl Shutdown {
         self.keeps_ring = keeps;
     }
 
+    pub(crate) fn note_newcomer(&mut self) {
+        self.has_newcomer = true;
+    }
+
     /// A second request ends the wait, and further ones go to the controller.
     pub(crate) fn request(&mut self, now: Duration) {
         match &mut self.phase {
@@ -156,7 +162,9 @@ impl Shutdown {
                 self.outbox.push(Output::Drain);
             }
             Phase::Withdrawing { .. } if is_overdue || !conditions.awaits_members => self.outbox.push(Output::Resign),
-            Phase::Resigning { early, .. } if is_overdue || (early && conditions.has_resigned) => {
+            Phase::Resigning { early, .. }
+                if is_overdue || (early && conditions.has_resigned && !self.has_newcomer) =>
+            {
                 // A watchdog that has to reset this machine must not be fed any longer.
                 if self.keeps_ring && conditions.may_leave {
                     self.phase = Phase::RingOnly { until: cx.now + DEPARTURE_TIMEOUT };
@@ -201,7 +209,8 @@ impl Shutdown {
             self.outbox.push(Output::WithdrawVotes);
             Phase::Resigning { until: cx.now + LEAVE_DELAY, early: false }
         } else {
-            Phase::Resigning { until: if must_be_told { cx.now + RESIGNATION_TIMEOUT } else { cx.now }, early: true }
+            let wait = if must_be_told || self.has_newcomer { RESIGNATION_TIMEOUT } else { Duration::ZERO };
+            Phase::Resigning { until: cx.now + wait, early: true }
         };
     }
 }

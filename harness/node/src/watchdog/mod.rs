@@ -219,9 +219,10 @@ impl Watchdog {
     }
 
     /// Whether to feed the watchdog: see [`may_go_on`](crate::Services::may_go_on).
-    pub(crate) fn may_feed(&self, quorate: bool, is_idle: bool) -> bool {
+    pub(crate) fn may_feed(&self, quorate: bool, is_idle: bool, is_leaving: bool) -> bool {
         debug_assert!(!self.quorum_expired || self.forming_since.is_some(), "a settled ring renews the lease");
-        (quorate && !self.quorum_expired) || self.promises.may_leave(!quorate && !self.is_lost && is_idle)
+        let starts_nothing = (!quorate || is_leaving) && !self.is_lost;
+        (quorate && !self.quorum_expired) || self.promises.may_leave(starts_nothing && is_idle)
     }
 }
 
