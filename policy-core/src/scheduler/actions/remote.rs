@@ -198,7 +198,9 @@ fn order_on_guest(m: &mut Model, a: ActionIx, task: Task, node: NodeIx, connecti
             after_start(m, connection, a, Kinds::NONE);
         }
         Task::Stop | Task::Demote => {
-            if !failed {
+            // A launcher whose probe has failed on another node counts as failed, too, but its guest is not fenced.
+            let is_fenced = m[node].flags.any(NodeFlags::REMOTE_RESET | NodeFlags::UNCLEAN);
+            if !failed || (m.strict.enabled && !is_fenced) {
                 before_stop(m, a, connection, Kinds::NONE);
             }
         }

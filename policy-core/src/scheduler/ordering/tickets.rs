@@ -110,6 +110,10 @@ fn lose(m: &mut Model, r: ResourceIx, role: Option<Role>, loss: LossPolicy, gran
         LossPolicy::Freeze if in_role => {
             m[r].flags.remove(ResourceFlags::MANAGED);
             m[r].flags.insert(ResourceFlags::BLOCKED);
+            // Like any other unmanaged resource, it keeps what it is colocated with on its node.
+            for node in if m.strict.enabled { m[r].active.clone() } else { Default::default() } {
+                m.adjust(r, Some(node), Score::INFINITY);
+            }
         }
         LossPolicy::Fence | LossPolicy::Freeze => {}
     }
