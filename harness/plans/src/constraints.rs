@@ -4,7 +4,7 @@
 use crate::execution::service;
 use cib_core::rules::{HealthScores, Score, is_true, parse_boolean};
 use policy_core::INFINITY;
-use policy_core::scheduler::model::{Element, Kind, Model, ResourceFlags, ResourceIx, Role};
+use policy_core::scheduler::model::{Element, Kind, Model, NodeFlags, ResourceFlags, ResourceIx, Role};
 
 /// A resource in the role `Started` or `Promoted`.
 pub(crate) type Side = (ResourceIx, Role);
@@ -112,16 +112,39 @@ pub(crate) fn colocations(m: &Model) -> Vec<(Side, Side, bool)> {
     elements(m, "rsc_colocation").filter_map(read).chain(implied).collect()
 }
 
+/// The side of a constraint whose ticket is not granted, and its `loss-policy`.
+fn lost_tickets(m: &Model) -> impl Iterator<Item = (Side, &str)> {
+    elements(m, "rsc_ticket").filter_map(|constraint| {
+        let attr = |name| m.config.attr(constraint, name);
+        let is_granted = m.tickets.iter().any(|it| it.granted && Some(m.text(it.id)) == attr("ticket"));
+        Some((side(m, attr("rsc"), attr("rsc-role")).filter(|_| !is_granted)?, attr("loss-policy").unwrap_or("stop")))
+    })
+}
+
+/// Without its ticket, an active resource is blocked by the policy `freeze`. With `fence` its members are unclean, also
+/// in a graph that leaves their fencing to a later one.
+pub(crate) fn apply_loss_policies(m: &mut Model) {
+    let lost: Vec<(Side, String)> = lost_tickets(m).map(|(side, policy)| (side, policy.to_owned())).collect();
+    for ((top, role), policy) in lost {
+        for r in m.leaves(top) {
+            if m[r].active.is_empty() || (role == Role::Promoted && m[r].role != role) {
+                continue;
+            }
+            if policy == "freeze" {
+                m[r].flags.remove(ResourceFlags::MANAGED);
+                m[r].flags.insert(ResourceFlags::BLOCKED);
+            } else if policy == "fence" && m.options.fencing_enabled {
+                let members = Vec::from_iter(m[r].active.iter().copied().filter(|&it| !m[it].is_remote_type()));
+                members.into_iter().for_each(|it| m[it].flags.insert(NodeFlags::UNCLEAN));
+            }
+        }
+    }
+}
+
 /// The roles that have to end, because a ticket is not granted: their own, or that of something that they need.
 /// The loss passes from a resource to its dependents if all its primitives pass the test `ends`.
 pub(crate) fn without_ticket(m: &Model, ends: impl Fn(ResourceIx) -> bool) -> Vec<Side> {
-    let read = |constraint| {
-        let attr = |name| m.config.attr(constraint, name);
-        let is_granted = m.tickets.iter().any(|it| it.granted && Some(m.text(it.id)) == attr("ticket"));
-        let is_revoked = !is_granted && matches!(attr("loss-policy"), None | Some("stop" | "demote"));
-        side(m, attr("rsc"), attr("rsc-role")).filter(|_| is_revoked)
-    };
-    let mut all = Vec::from_iter(elements(m, "rsc_ticket").filter_map(read));
+    let mut all = Vec::from_iter(lost_tickets(m).filter(|it| matches!(it.1, "stop" | "demote")).map(|it| it.0));
     let ordered = orderings(m).into_iter().filter(|it| it.symmetric && !(it.local && it.first.1 == Role::Promoted));
     let colocated = colocations(m).into_iter().filter(|it| it.2).map(|(dependent, primary, _)| (primary, dependent));
     let mut needs = Vec::from_iter(ordered.map(|it| (it.first, it.then)).chain(colocated));

@@ -37,10 +37,11 @@ pub fn check(cib: &Document, graph: &CompactGraph, options: &Options, scope: Sco
     if let Some(config) = cib.path(cib.root(), &["configuration", "crm_config"]) {
         pairs::put(&mut cib, config, "cluster_property_set", "cib-bootstrap-options", "strict-planning", "true");
     }
-    let model = match Model::read(&cib, options) {
+    let mut model = match Model::read(&cib, options) {
         Ok(model) => model,
         Err(error) => return vec![format!("input: {error}")],
     };
+    constraints::apply_loss_policies(&mut model);
     let execution = Execution::new(&model, graph);
     let mut found = Vec::from_iter(execution.stuck().map(|at| format!("finish: {} never begins", execution.name(at))));
     limits::check(&execution, &mut found);

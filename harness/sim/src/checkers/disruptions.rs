@@ -145,7 +145,12 @@ impl Simulation {
             Action::Step(Step::Cib(CibEdit::Save)) if self.idle_coordinator().is_some() => {
                 state.since_save = &state.concerned | &state.renamed;
             }
-            Action::Step(Step::Cib(CibEdit::Push)) => state.concern(state.since_save.clone()),
+            Action::Step(Step::Cib(CibEdit::Push)) => {
+                let changed = state.since_save.clone();
+                // Like `crm node online`, it may end a standby.
+                changed.iter().filter(|node| node_is(cib, node, "standby")).for_each(|node| state.attract(cib, node));
+                state.concern(changed);
+            }
             _ => {}
         }
         state.last_command = self.now;

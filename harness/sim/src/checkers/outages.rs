@@ -29,6 +29,7 @@ type Outage = (String, Role);
 pub(super) struct Outages {
     /// When each began.
     since: BTreeMap<Outage, Duration>,
+    last_judged: Duration,
     /// The members that ran services in maintenance when the majority left. To those that come back, a crash of such
     /// a member looks like a shutdown that has left its services running.
     left_behind: Vec<NodeIx>,
@@ -90,6 +91,10 @@ impl Simulation {
         if !self.builder.script.outages_fail {
             return;
         }
+        let elapsed = self.now - std::mem::replace(&mut self.check.outages.last_judged, self.now);
+        if self.awaits_first_connection() {
+            self.check.outages.since.values_mut().for_each(|since| *since += elapsed);
+        }
         let since = |it| (self.check.outages.since.get(&it).copied().unwrap_or(self.now), it);
         self.check.outages.since = self.outages().into_iter().map(since).map(|(since, it)| (it, since)).collect();
         for ((id, role), since) in self.check.outages.since.clone() {
@@ -99,6 +104,21 @@ impl Simulation {
                 self.check.broken(self.now, 18, text);
             }
         }
+    }
+
+    /// Whether a member makes the first attempt to reach a remote host that is down. The host may run any service, and
+    /// is fenced only when the configured timeout has passed. That time does not count, but further attempts do.
+    fn awaits_first_connection(&self) -> bool {
+        let is_first_attempt = |cib: &Document, host: &str| {
+            let has_failed = cib.find_id(cib.root(), &format!("{host}_last_failure_0")).is_some();
+            let is_start = |it| cib.attr(it, "operation") == Some("start") && cib.attr(it, "call-id") == Some("-1");
+            let mut histories = cib.descendants(cib.root()).filter(|&it| cib.id(it) == Some(host));
+            !has_failed && histories.any(|it| cib.children(it).any(is_start))
+        };
+        let mut down = self.remotes.iter().filter(|it| it.container.is_none() && !self.remote_runs(&it.name));
+        down.any(|remote| {
+            self.hosts.iter().filter_map(|it| it.node()).any(|it| is_first_attempt(it.cib(), &remote.name))
+        })
     }
 
     fn outages(&self) -> Vec<Outage> {

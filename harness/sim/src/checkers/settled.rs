@@ -5,7 +5,7 @@
 use crate::NodeIx;
 use crate::Simulation;
 use crate::checkers::calendar;
-use crate::checkers::configuration::is_unmanaged;
+use crate::checkers::configuration::{is_unmanaged, node_is};
 use crate::checkers::histories::{active_by_history, histories, last_state};
 use crate::checkers::instances;
 use crate::world::host::{Host, Power};
@@ -128,9 +128,15 @@ impl Simulation {
         let is_noticed = |(id, node): &(String, String)| {
             histories.get(&(id.as_str(), node.as_str())).is_some_and(|entries| last_state(entries) != Some(false))
         };
+        // That also makes it unmanaged, so nothing is probed until the maintenance ends.
+        let is_on_node_in_maintenance = |id: &str| {
+            let mut recorded = histories.iter().filter(|(place, it)| place.0 == id && last_state(it) == Some(true));
+            recorded.any(|(place, _)| node_is(cib, place.1, "maintenance"))
+        };
         let (id, node) = all.iter().find(|&place @ (id, node)| {
             let is_released = !configured.contains(base_name(id)) && self.check.released.contains(place);
-            let is_excused = is_released || (self.check.started_by_hand.contains(place) && is_unmanaged(cib, id));
+            let is_unwatched = || is_unmanaged(cib, id) || is_on_node_in_maintenance(id);
+            let is_excused = is_released || (self.check.started_by_hand.contains(place) && is_unwatched());
             !all.iter().any(|other| self.check.instances.is_alias(other, place) && is_noticed(other))
                 && !is_excused
                 && is_known(node)
