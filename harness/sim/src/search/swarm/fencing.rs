@@ -1,6 +1,6 @@
 //! Draws how nodes are fenced, and the options of the cluster.
 
-use super::{Cluster, Draw};
+use super::{Cluster, Draw, REPAIR, block};
 
 pub(super) fn draw(draw: &mut Draw, cluster: &mut Cluster) {
     let policy = draw.one_of(&["stop", "stop", "stop", "freeze", "freeze", "demote", "demote", "suicide", "ignore"]);
@@ -24,12 +24,16 @@ pub(super) fn draw(draw: &mut Draw, cluster: &mut Cluster) {
     // Remote hosts have no watchdog.
     if !cluster.has_watchdog_fencing || !cluster.remotes.is_empty() || draw.chance(30) {
         devices(draw, cluster);
+    } else if cluster.has_shrinking_quorum {
+        // The watchdogs do not count, so nothing can be fenced until the operator follows the warning.
+        cluster.at(REPAIR, block(&[definition("added-pdu", &members)]));
     }
     if cluster.has_utilization {
         options += &format!(" placement-strategy={}", draw.one_of(&["utilization", "balanced", "minimal"]));
     }
     // Where resources compete for places, the result of one plan may call for another, which only the timer starts.
-    if cluster.has_utilization {
+    let has = |text: &str| cluster.configuration.iter().any(|line| line.contains(text));
+    if cluster.has_utilization || (has("clone-node-max=2") && has("colocation ")) {
         options += " cluster-recheck-interval=47s";
     }
     cluster.configure(format!("property no-quorum-policy={policy}{options}"));
@@ -70,6 +74,10 @@ fn devices(draw: &mut Draw, cluster: &mut Cluster) {
 
 fn device(cluster: &mut Cluster, id: &str, targets: &str) {
     let delay = if cluster.has_two_quorums { " pcmk_delay_max=5s" } else { "" };
-    cluster.configure(format!("primitive {id} stonith:fence_dummy params pcmk_host_list=\"{targets}\"{delay}"));
+    cluster.configure(definition(id, targets) + delay);
     cluster.fence_devices.push(id.to_owned());
+}
+
+fn definition(id: &str, targets: &str) -> String {
+    format!("primitive {id} stonith:fence_dummy params pcmk_host_list=\"{targets}\"")
 }

@@ -97,6 +97,8 @@ struct Cluster {
     has_arbiter: bool,
     /// Whether the quorum options let two partitions act at once, so that only a fence device protects.
     has_two_quorums: bool,
+    /// Whether it has `last_man_standing`.
+    has_shrinking_quorum: bool,
     has_watchdog_fencing: bool,
     has_supervisors: bool,
     has_utilization: bool,

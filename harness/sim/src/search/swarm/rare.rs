@@ -4,7 +4,8 @@ use super::{Cluster, Draw};
 use std::time::Duration;
 
 pub(super) fn draw(draw: &mut Draw, cluster: &mut Cluster) {
-    if draw.chance(50) {
+    let is_detailed = draw.chance(50);
+    if is_detailed {
         cluster.state("model detailed");
         if draw.chance(20) {
             storage_fencing(cluster);
@@ -14,6 +15,19 @@ pub(super) fn draw(draw: &mut Draw, cluster: &mut Cluster) {
         if draw.chance(7) {
             kind(draw, cluster);
         }
+    }
+    // Only the detailed model records the inventories, as real nodes do.
+    if is_detailed && draw.chance(if cluster.hosts().len() > cluster.members.len() { 25 } else { 6 }) {
+        loss_of_all_processes(draw, cluster);
+    }
+}
+
+/// The status is lost while services run on, also those of remote hosts and guests.
+fn loss_of_all_processes(draw: &mut Draw, cluster: &mut Cluster) {
+    let time = draw.seconds(25..=90);
+    for member in cluster.members.clone() {
+        cluster.at(time, format!("die {member}"));
+        cluster.at(time + draw.seconds(1..=15), format!("boot {member}"));
     }
 }
 

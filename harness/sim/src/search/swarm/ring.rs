@@ -71,6 +71,7 @@ fn quorum(draw: &mut Draw, cluster: &mut Cluster) {
             }
         }
         5 => {
+            cluster.has_shrinking_quorum = true;
             cluster.state("quorum last_man_standing 1\nquorum wait_for_all 1");
             if draw.chance(50) {
                 cluster.state("quorum auto_tie_breaker 1");
