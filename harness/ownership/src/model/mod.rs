@@ -279,8 +279,12 @@ impl World {
         while node.inventory.poll_change().is_some() {}
         // A source runs its agent only after the target has answered.
         for target in nodes_of(targets & self.with_ring_of(at)) {
-            self.with(target, |node| node.inventory.expect(&name(SERVICE), Some(at)));
+            self.expect_migration(target, at);
         }
+    }
+
+    fn expect_migration(&mut self, target: usize, source: usize) {
+        self.with(target, |node| node.inventory.expect(&name(SERVICE), Some(source)));
     }
 
     /// The nodes that are still in the ring of this one.
