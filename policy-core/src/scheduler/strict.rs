@@ -37,6 +37,8 @@ pub(crate) struct Strict {
     pub(crate) half_migrated: Vec<(ResourceIx, NodeIx, NodeIx)>,
     /// Remote hosts that were fenced, and not connected since. They are neither used nor fenced again.
     pub(crate) fenced_hosts: BTreeSet<NodeIx>,
+    /// Remote hosts and guests that have been connected or fenced since the status was last empty.
+    pub(crate) seen_remotes: BTreeSet<NodeIx>,
     /// Nodes that cannot be unfenced.
     pub(crate) kept_fenced: Vec<NodeIx>,
     /// Primitives with a failed monitor that has expired.

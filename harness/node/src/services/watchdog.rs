@@ -112,7 +112,9 @@ impl Services {
     /// has shut down also goes on while no ring forms, as when all nodes leave at once.
     #[doc(alias = "may_feed_watchdog")]
     pub fn may_go_on(&self) -> bool {
-        self.watchdog.may_feed(self.is_quorate(), self.machines.is_idle(), self.shutdown.is_leaving())
+        // Programs that still use the ring, such as DLM, rely on its lease.
+        let is_leaving = self.shutdown.is_leaving() && !self.shutdown.is_drained();
+        self.watchdog.may_feed(self.is_quorate(), self.machines.is_idle(), is_leaving)
     }
 
     /// Whether a node that ends with this exit code may stop its watchdog.

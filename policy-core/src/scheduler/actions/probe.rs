@@ -34,7 +34,7 @@ pub fn probes(m: &mut Model) {
             }
             continue;
         }
-        let has_lost_track = || m.strict.enabled && m[node].histories.iter().any(|&h| m[h].entries.is_empty());
+        let has_lost_track = || m.strict.enabled && m[node].histories.iter().any(|&h| has_no_result(m, h));
         if m[node].unclean() || !(allows_probes(m, node) || has_lost_track()) {
             continue;
         }
@@ -91,7 +91,12 @@ pub(crate) fn histories(m: &Model, r: ResourceIx, node: NodeIx) -> impl Iterator
 
 /// Whether the node has an empty history of the resource, by which it says that it has lost track of it.
 pub(crate) fn may_be_active(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
-    m.strict.enabled && histories(m, r, node).any(|h| m[h].entries.is_empty())
+    m.strict.enabled && histories(m, r, node).any(|h| has_no_result(m, h))
+}
+
+/// Whether a history is empty, but for a probe that has not ended.
+fn has_no_result(m: &Model, history: HistoryIx) -> bool {
+    m[history].entries().all(|it| m[it].call_id < 0 && m[it].task == Some(Task::Monitor) && m[it].interval_ms == 0)
 }
 
 /// Whether the node is a guest that works. It is then probed through its present connection, so that what runs there

@@ -110,9 +110,9 @@ fn lose(m: &mut Model, r: ResourceIx, role: Option<Role>, loss: LossPolicy, gran
         LossPolicy::Freeze if in_role => {
             m[r].flags.remove(ResourceFlags::MANAGED);
             m[r].flags.insert(ResourceFlags::BLOCKED);
-            // Like any other unmanaged resource, it keeps what it is colocated with on its node.
-            for node in if m.strict.enabled { m[r].active.clone() } else { Default::default() } {
-                m.adjust(r, Some(node), Score::INFINITY);
+            // Only managed resources get their stickiness. Without any, its primary would move to balance the load.
+            if let Some(node) = m.current_node(r).filter(|_| m.strict.enabled) {
+                m.adjust(r, Some(node), m[r].stickiness.max(Score::raw(1)));
             }
         }
         LossPolicy::Fence | LossPolicy::Freeze => {}

@@ -1,96 +1,16 @@
 //! Guests that run without a connection. The scheduler takes them to be down, but their resources keep running, for
 //! example when the cluster software of their host is restarted.
 
-use super::presence::{Level, is_planned, planned, presences};
-use super::safeguards::Safeguards;
 use crate::Options;
-use crate::scheduler::actions::{is_discoverable, launcher};
+use crate::scheduler::actions::launcher;
 use crate::scheduler::graph::Step;
-use crate::scheduler::model::{
-    ActionIx, ActionKey, Document, Model, NodeFlags, NodeIx, NodeKind, ProbeMode, ResourceFlags, ResourceIx, Score,
-    Task,
-};
-use crate::scheduler::survivors;
+use crate::scheduler::model::{Document, Model, NodeIx, ResourceIx, Task};
 use std::collections::BTreeSet;
 
-/// Whether a node is a guest whose launcher is active.
-fn is_running_guest(m: &Model, node: NodeIx) -> bool {
-    m[node].is_guest() && launcher(m, node).is_some_and(|launcher| !m[launcher].active.is_empty())
-}
-
+/// Guests that are offline although their launcher is active.
 fn disconnected_guests(m: &Model) -> impl Iterator<Item = NodeIx> {
-    m.nodes_in_order().filter(|&node| is_running_guest(m, node) && !m[node].online())
-}
-
-/// The planned probes of a guest's launcher.
-pub(super) fn launcher_probes(m: &Model, guest: NodeIx) -> impl Iterator<Item = ActionIx> {
-    let actions = launcher(m, guest).into_iter().flat_map(|launcher| m[launcher].actions.iter().copied());
-    actions.filter(|&a| m[a].key == ActionKey::of(Task::Monitor) && is_planned(m, a))
-}
-
-/// The guests without a history that may run: their launcher is active, or a probe may still find it. One that the
-/// plan connects counts as online, but is not probed if its launcher moves.
-pub(super) fn unprobed_guests(m: &Model) -> Vec<NodeIx> {
-    let is_unknown =
-        |node: NodeIx| m[node].is_guest() && m[node].histories.is_empty() && m[node].is(NodeFlags::PROBES_ALLOWED);
-    let may_run = |node| is_running_guest(m, node) || launcher_probes(m, node).next().is_some();
-    m.nodes_in_order().filter(|&node| is_unknown(node) && may_run(node)).collect()
-}
-
-impl Safeguards {
-    /// A start or promotion that is not probed on one of the [`unprobed_guests`] waits for the probes of the launcher,
-    /// and for its stop on every node. It is blocked if the guest runs on, as it does in a live migration.
-    pub(super) fn wait_for_guests(&mut self, m: &Model, a: ActionIx, unprobed: &[NodeIx]) {
-        let Some(r) = m[a].resource.filter(|&r| m[r].is(ResourceFlags::NEEDS_FENCING)) else { return };
-        let may_conflict = |&guest: &NodeIx| match m[a].task {
-            Task::Start => m[r].active.is_empty() && may_run_in(m, r, guest),
-            Task::Promote => m.leaves(m.top(r)).into_iter().any(|it| may_run_in(m, it, guest)),
-            _ => false,
-        };
-        let is_probed =
-            |&guest: &NodeIx| survivors::instances(m, r).any(|it| planned(m, it, Task::Monitor, Some(guest)).is_some());
-        let guests: Vec<NodeIx> = unprobed.iter().copied().filter(may_conflict).filter(|it| !is_probed(it)).collect();
-        if guests.is_empty() || (m[a].task == Task::Start && has_room_beside(m, r, &guests)) {
-            return;
-        }
-        for (guest, launcher) in guests.into_iter().filter_map(|guest| Some((guest, launcher(m, guest)?))) {
-            launcher_probes(m, guest).for_each(|probe| self.order(probe, a));
-            for place in presences(m, launcher, Level::Active).iter().filter(|it| it.before) {
-                // If the migration waits for this start, that makes a cycle, and the guest is restarted instead.
-                place.end.into_iter().for_each(|stop| self.order(stop, a));
-                if place.migrates || place.end.is_none() {
-                    let name = m.node_name(guest);
-                    self.blocked.insert(a, format!("the guest {name} runs, but is not connected and cannot be probed"));
-                }
-            }
-        }
-    }
-}
-
-/// Whether a guest without a history may run a resource. With `resource-discovery=never`, only a ban or the inventory
-/// that comes with the connection rules that out.
-fn may_run_in(m: &Model, r: ResourceIx, guest: NodeIx) -> bool {
-    let locations = || {
-        let all = std::iter::successors(Some(r), |&it| m[it].parent).flat_map(|it| &m[it].locations);
-        all.filter_map(|&it| Some((&m[it], m[it].nodes.iter().find(|entry| entry.0 == guest)?.1)))
-    };
-    is_discoverable(m, r, guest)
-        || (m[guest].kind == NodeKind::Guest
-            && m[guest].connection.is_some_and(|it| m[it].active.is_empty())
-            && locations().any(|(it, _)| it.probe == ProbeMode::Never)
-            && !locations().any(|(it, score)| it.role.is_none() && score == Score::NEG_INFINITY))
-}
-
-/// Whether an instance of an anonymous clone may start although each of these guests may run one. Those with lower
-/// numbers get the remaining room first.
-fn has_room_beside(m: &Model, r: ResourceIx, guests: &[NodeIx]) -> bool {
-    if m[r].is(ResourceFlags::UNIQUE) {
-        return false;
-    }
-    let Some(clone) = m[m.top(r)].clone_state() else { return true };
-    let starts = |it: ResourceIx| it <= r && m[it].assigned_node().is_some_and(|node| !guests.contains(&node));
-    let counted = survivors::instances(m, r).filter(|&it| !m[it].active.is_empty() || starts(it));
-    usize::try_from(clone.clone_max).is_ok_and(|limit| counted.count() + guests.len() <= limit)
+    let runs = |node| launcher(m, node).is_some_and(|launcher| !m[launcher].active.is_empty());
+    m.nodes_in_order().filter(move |&node| m[node].is_guest() && !m[node].online() && runs(node))
 }
 
 /// The document from which to plan instead of `prepared`, if running guests only lack their connection; `read` is the

@@ -22,6 +22,7 @@ pub(crate) mod reprobes;
 mod revisions;
 mod safeguards;
 mod settling;
+mod unprobed;
 mod urgency;
 mod withhold;
 

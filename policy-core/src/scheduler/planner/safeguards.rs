@@ -1,9 +1,10 @@
 //! The corrections of one graph, and the rules for single actions, most of which keep a service from running twice.
 
-use super::guests::{launcher_probes, probed, unprobed_guests};
+use super::guests::probed;
 use super::migrations::Pool;
 use super::presence::{Level, action_of, is_connected, is_planned, planned, presences};
 use super::revisions::{Revision, Revisions};
+use super::unprobed::{Unprobed, launcher_probes};
 use super::{correct_orderings, deadlocks};
 use crate::scheduler::actions::{first, is_unfenced};
 use crate::scheduler::graph::{Action, CompactGraph, ElementKind};
@@ -56,7 +57,7 @@ impl Model {
 
     pub(super) fn decide_with_safeguards(&mut self, makes_all_revisions: bool) -> (CompactGraph, Safeguards) {
         let mut graph = self.decide_compact();
-        let unprobed = unprobed_guests(self);
+        let unprobed = Unprobed::of(self, &graph);
         let uncertain = with_failed_probes(self);
         let mut safeguards = Safeguards { makes_all_revisions, ..Safeguards::default() };
         for step in &graph.steps {
@@ -81,7 +82,7 @@ impl Model {
                 safeguards.require_start(self, a, step.action.interval_ms());
                 safeguards.skip_failed_demotion(self, a);
                 safeguards.require_quorum(self, a, &uncertain);
-                safeguards.wait_for_guests(self, a, &unprobed);
+                safeguards.wait_for_unprobed(self, a, &unprobed);
             }
         }
         let changes = graph.steps.iter().map(action_of).filter(|&a| self[a].task != Task::Monitor);

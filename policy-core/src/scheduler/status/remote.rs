@@ -13,9 +13,19 @@ pub(super) fn read_fencing(m: &mut Model, status: &Status<'_>, state: &NodeState
     let [fenced, down] = ["node_fenced", DOWN_SINCE].map(|name| status.cib.attr(state.element, name));
     let is_fenced = integer_with_minimum(fenced, 0) != 0;
     m[node].flags.set(NodeFlags::REMOTE_FENCED, is_fenced);
+    // A connection and a fencing both write that attribute. The stop after a failed attempt to connect does not.
+    let is_member = !matches!(status.cib.attr(state.element, "in_ccm"), None | Some("0" | "false"));
+    if fenced.is_some() || is_member || !state.histories.is_empty() {
+        m.strict.seen_remotes.insert(node);
+    }
     if m.strict.enabled && is_fenced && down == fenced && state.histories.is_empty() && m[node].is_remote() {
         m.strict.fenced_hosts.insert(node);
     }
+}
+
+/// Whether a configured remote host or guest has been neither connected nor fenced. A deleted one loses its status.
+pub(crate) fn is_unseen(m: &Model, node: NodeIx) -> bool {
+    m[node].connection.is_some_and(|it| !m[it].is(ResourceFlags::REMOVED)) && !m.strict.seen_remotes.contains(&node)
 }
 
 /// Decides whether the node is up, by its connection and launcher [ST-6.2].
@@ -75,9 +85,14 @@ fn lacks_member(m: &Model, node: NodeIx, reasons: NodeFlags) -> bool {
         && !members().any(|it| it.available())
 }
 
-/// Decides on a node without a status entry. Startup fencing can wait while no member is free to start anything.
+/// Decides on a node without a status entry.
 pub(super) fn without_status(m: &mut Model, node: NodeIx) {
     determine_online(m, node);
+    delay_startup_fencing(m, node);
+}
+
+/// That can wait while no member is free to start anything.
+fn delay_startup_fencing(m: &mut Model, node: NodeIx) {
     if lacks_member(m, node, NodeFlags::MAINTENANCE | NodeFlags::STANDBY | NodeFlags::SHUTDOWN) {
         m[node].flags.remove(NodeFlags::UNCLEAN);
     }
@@ -88,7 +103,9 @@ pub(super) fn attributes(m: &mut Model, status: &Status<'_>, state: &NodeState, 
     let (cib, element) = (status.cib, state.element);
     let maintenance = integer_with_minimum(cib.attr(element, "node_in_maintenance"), 0) != 0;
     m[node].flags.set(NodeFlags::REMOTE_MAINTENANCE, maintenance);
-    if !m[node].is(NodeFlags::REMOTE_RESET) {
+    if m.strict.enabled && m[node].is_remote() && !m[node].online() && is_unseen(m, node) {
+        delay_startup_fencing(m, node);
+    } else if !m[node].is(NodeFlags::REMOTE_RESET) {
         m[node].flags.remove(NodeFlags::UNCLEAN);
         m[node].flags.insert(NodeFlags::SEEN);
     }
