@@ -47,7 +47,7 @@ impl Safeguards {
         };
         let connection = |step: &Step| {
             let a = Some(action_of(step)).filter(|&a| m[a].task == Task::Start && step.action.connects())?;
-            let r = m[a].resource.filter(|&r| m[r].active.is_empty())?;
+            let r = m[a].resource.filter(|&r| m[r].active.is_empty() || m[r].is(ResourceFlags::START_PENDING))?;
             let is_free = step.inputs.iter().all(|&input| m[action_with_id(input)].task == Task::Monitor);
             Some((a, m.node(m.id(r)).filter(|node| is_free && is_unknown(node))?))
         };
