@@ -26,10 +26,11 @@ fn unfenceable(cib: &Document) -> Vec<String> {
     Risks::of(cib, &Options::at(0)).unfenceable.iter().map(ToString::to_string).collect()
 }
 
-/// Choices of the manual that are commands, or concern fleets. No configuration of a cluster shows them.
+/// Choices of the manual that are commands or their order, or concern fleets. No configuration of a cluster shows them.
 const NOT_SETTINGS: &[&str] = &[
     "`corosync-quorumtool -e`",
     "Deleting the constraint",
+    "from a remote node on which it still runs",
     "`crm corosync push --force`",
     "Restoring a backup",
     "`set_boot_id`",

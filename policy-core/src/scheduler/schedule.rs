@@ -107,6 +107,7 @@ impl Model {
         placement::health(self);
         config::constraints::unpack(self);
         super::strict::fence_guests_with_hosts(self);
+        super::strict::keep_prerequisites_outside_guests(self);
         placement::criteria(self);
         actions::implicit(self);
         actions::changes(self);

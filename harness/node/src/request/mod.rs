@@ -9,6 +9,7 @@ mod operation_history;
 pub(crate) mod permissions;
 mod session;
 mod status_protection;
+mod unseen_remotes;
 mod writes;
 
 pub(crate) use permissions::Permissions;

@@ -173,7 +173,9 @@ impl Controller {
     /// A remote node was fenced. If this node has its connection, that is broken.
     fn note_remote_fenced(&mut self, now: Duration, outcome: &FencingOutcome) {
         let name = outcome.target.as_str();
-        if !self.remotes.contains_key(name) {
+        // The coordinator records its own fencing of a host that was never connected when it gets the answer.
+        let is_connected_before = self.remotes.contains_key(name);
+        if !is_connected_before && (outcome.own || !self.settings.has_remote_host(name)) {
             return;
         }
         if self.is_dc() {
@@ -182,7 +184,9 @@ impl Controller {
                 self.abort(now, Abort::restart("External Fencing Operation"));
             }
         }
-        self.connection_fenced(now, name);
+        if is_connected_before {
+            self.connection_fenced(now, name);
+        }
     }
 
     fn finish_fencing(&mut self, now: Duration, at: ActionRef, ok: bool, no_device: bool) {

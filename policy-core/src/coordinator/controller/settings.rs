@@ -25,6 +25,7 @@ pub(super) struct Settings {
     fences_by_storage: bool,
     limits_discovery: bool,
     stopped_nodes: BTreeSet<NodeId>,
+    remote_hosts: BTreeSet<String>,
 }
 
 impl Default for Settings {
@@ -40,6 +41,7 @@ impl Default for Settings {
             fences_by_storage: false,
             limits_discovery: false,
             stopped_nodes: BTreeSet::new(),
+            remote_hosts: BTreeSet::new(),
         }
     }
 }
@@ -75,11 +77,18 @@ impl Settings {
         self.fences_by_storage = section(cib, "resources").flat_map(|all| cib.descendants(all)).any(|it| {
             is_pair(it, ("provides", "unfencing")) || matches!(cib.attr(it, "type"), Some("fence_scsi" | "fence_mpath"))
         });
+        let resources = section(cib, "resources").flat_map(|all| cib.descendants(all));
+        let connections = resources.filter(|&it| cib.name(it) == "primitive" && cib.attr(it, "type") == Some("remote"));
+        self.remote_hosts = connections.filter_map(|it| cib.id(it)).map(str::to_owned).collect();
         let nodes = section(cib, "nodes").flat_map(|all| cib.children(all));
         let is_maintenance = |it| cib.attr(it, "name") == Some("maintenance") && is_true(cib.attr(it, "value"));
         let exempts = |it| is_maintenance(it) || is_pair(it, ("watchdog", "stopped"));
         let stopped = nodes.filter(|&node| cib.descendants(node).any(exempts));
         self.stopped_nodes = stopped.filter_map(|node| cib.id(node)?.parse().ok()).collect();
+    }
+
+    pub(super) fn has_remote_host(&self, name: &str) -> bool {
+        self.remote_hosts.contains(name)
     }
 
     pub(super) fn options(&self) -> &ControllerOptions {

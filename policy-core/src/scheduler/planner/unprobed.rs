@@ -2,7 +2,7 @@
 //!
 //! The scheduler orders them after the probes that it plans there. These rules cover the machines without such a probe.
 
-use super::presence::{Level, action_of, is_planned, planned, presences};
+use super::presence::{Level, action_of, action_with_id, is_planned, planned, presences};
 use super::safeguards::Safeguards;
 use crate::scheduler::actions::{is_discoverable, launcher};
 use crate::scheduler::graph::CompactGraph;
@@ -20,14 +20,18 @@ pub(super) struct Unprobed {
     machines: Vec<NodeIx>,
     /// The planned probes, by node and primitive.
     probes: BTreeSet<(NodeIx, Symbol)>,
-    /// For each remote host that the plan connects, the ids of all actions that this waits for.
+    /// For each remote host that the plan connects, the ids of the actions that this is ordered after, without probes.
     before_connection: BTreeMap<NodeIx, BTreeSet<u32>>,
 }
 
 /// The planned probes of a guest's launcher.
 pub(super) fn launcher_probes(m: &Model, guest: NodeIx) -> impl Iterator<Item = ActionIx> {
     let actions = launcher(m, guest).into_iter().flat_map(|launcher| m[launcher].actions.iter().copied());
-    actions.filter(|&a| m[a].key == ActionKey::of(Task::Monitor) && is_planned(m, a))
+    actions.filter(|&a| is_probe(m, a) && is_planned(m, a))
+}
+
+fn is_probe(m: &Model, a: ActionIx) -> bool {
+    m[a].key == ActionKey::of(Task::Monitor)
 }
 
 /// Whether a machine without a history may be running. A guest that the plan connects counts as online, but is not
@@ -41,21 +45,20 @@ fn may_be_up(m: &Model, node: NodeIx) -> bool {
 
 impl Unprobed {
     pub(super) fn of(m: &Model, graph: &CompactGraph) -> Self {
-        let is_unknown = |&node: &NodeIx| {
-            m[node].is_remote_type() && m[node].histories.is_empty() && m[node].is(NodeFlags::PROBES_ALLOWED)
-        };
+        let is_unknown = |&node: &NodeIx| m[node].is_remote_type() && m[node].histories.is_empty();
         let machines = Vec::from_iter(m.nodes_in_order().filter(is_unknown).filter(|&node| may_be_up(m, node)));
         if machines.is_empty() {
             return Unprobed::default();
         }
-        let probes = graph.steps.iter().map(action_of).filter(|&a| m[a].key == ActionKey::of(Task::Monitor));
+        let probes = graph.steps.iter().map(action_of).filter(|&a| is_probe(m, a));
         let probes = probes.filter_map(|a| Some((m[a].node?, m[m[a].resource?].xml_id))).collect();
         let inputs: BTreeMap<u32, _> = graph.steps.iter().map(|step| (step.action.element.id, &step.inputs)).collect();
         let awaited = |host: NodeIx| {
             let mut open = vec![planned(m, m[host].connection?, Task::Start, None)?.number()];
             let mut found = BTreeSet::new();
             while let Some(id) = open.pop() {
-                open.extend(inputs.get(&id).copied().into_iter().flatten().filter(|&&input| found.insert(input)));
+                let direct = inputs.get(&id).copied().into_iter().flatten();
+                open.extend(direct.filter(|&&it| !is_probe(m, action_with_id(it)) && found.insert(it)));
             }
             Some((host, found))
         };
@@ -63,23 +66,30 @@ impl Unprobed {
         Unprobed { machines, probes, before_connection }
     }
 
-    /// Whether a machine may run a resource, and no probe of this plan would find it. With `resource-discovery=never`,
-    /// only a ban or the inventory that comes with the connection rules that out.
+    /// Whether a machine may run a resource, and no probe of this plan would find it. Where discovery is off, only a
+    /// ban or the inventory that comes with the connection rules that out.
     fn may_hide(&self, m: &Model, r: ResourceIx, machine: NodeIx) -> bool {
-        if is_discoverable(m, r, machine) {
-            return m[machine].is_guest() && !self.probes.contains(&(machine, m[r].xml_id));
-        }
-        m[machine].kind != NodeKind::Bundle
-            && is_unseen(m, machine)
-            && locations(m, r, machine).any(|(location, _)| location.probe == ProbeMode::Never)
-            && !is_banned(m, r, machine)
+        let is_turned_off = if is_discoverable(m, r, machine) {
+            if m[machine].is(NodeFlags::PROBES_ALLOWED) {
+                return m[machine].is_guest() && !self.probes.contains(&(machine, m[r].xml_id));
+            }
+            true
+        } else {
+            locations(m, r, machine).any(|(location, _)| location.probe == ProbeMode::Never)
+        };
+        is_turned_off && m[machine].kind != NodeKind::Bundle && is_unseen(m, machine) && !is_banned(m, r, machine)
     }
 
-    /// Whether an action can do without the probe of a guest's launcher on a remote host, which could keep it waiting
-    /// for ever: what the connection to a host needs has never run in a guest on that host.
-    fn may_skip(&self, m: &Model, (a, r): (ActionIx, ResourceIx), guest: NodeIx, probe: ActionIx) -> bool {
-        let awaited = m[probe].node.and_then(|host| self.before_connection.get(&host));
-        awaited.is_some_and(|awaited| awaited.contains(&a.number()) || is_banned(m, r, guest))
+    /// Whether the connection to a host needs an action. Its resource has then never run there, nor in a guest there.
+    fn is_needed_by(&self, host: NodeIx, a: ActionIx) -> bool {
+        self.before_connection.get(&host).is_some_and(|all| all.contains(&a.number()))
+    }
+
+    /// Whether an action can do without a probe of a guest's launcher. One on a remote host could keep it waiting for
+    /// ever, and only a container of a bundle can run there.
+    fn may_skip(&self, m: &Model, a: ActionIx, guest: NodeIx, probe: ActionIx) -> bool {
+        let host = m[probe].node.filter(|&host| m[host].is_remote());
+        host.is_some_and(|host| m[guest].kind == NodeKind::Guest || self.is_needed_by(host, a))
     }
 }
 
@@ -89,8 +99,14 @@ fn locations(m: &Model, r: ResourceIx, node: NodeIx) -> impl Iterator<Item = (&L
     all.filter_map(move |&it| Some((&m[it], m[it].nodes.iter().find(|entry| entry.0 == node)?.1)))
 }
 
+/// Whether the configuration keeps a resource off a remote node.
 fn is_banned(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
-    locations(m, r, node).any(|(location, score)| location.role.is_none() && score == Score::NEG_INFINITY)
+    let scores = locations(m, r, node).filter(|(location, _)| location.role.is_none()).map(|(_, score)| score);
+    let is_exclusive = [r, m.top(r)].iter().any(|&it| m[it].is(ResourceFlags::EXCLUSIVE_PROBES));
+    let has_guest = |&it: &ResourceIx| m[it].remote_node.is_some_and(|guest| m[guest].kind == NodeKind::Guest);
+    scores.reduce(Score::add).is_some_and(Score::is_negative)
+        || (is_exclusive && locations(m, r, node).all(|(location, _)| location.probe != ProbeMode::Exclusive))
+        || m[r].launched.iter().any(has_guest)
 }
 
 impl Safeguards {
@@ -107,7 +123,9 @@ impl Safeguards {
             _ => return,
         };
         let mut machines = unprobed.machines.clone();
-        machines.retain(|&machine| rivals.iter().any(|&it| unprobed.may_hide(m, it, machine)));
+        machines.retain(|&machine| {
+            !unprobed.is_needed_by(machine, a) && rivals.iter().any(|&it| unprobed.may_hide(m, it, machine))
+        });
         if machines.is_empty() || (m[a].task == Task::Start && has_room_beside(m, r, &machines)) {
             return;
         }
@@ -117,7 +135,7 @@ impl Safeguards {
                 self.blocked.insert(a, format!("it may run on {name}, which is not connected yet"));
                 continue;
             };
-            let probes = launcher_probes(m, machine).filter(|&probe| !unprobed.may_skip(m, (a, r), machine, probe));
+            let probes = launcher_probes(m, machine).filter(|&probe| !unprobed.may_skip(m, a, machine, probe));
             probes.for_each(|probe| self.order(probe, a));
             for place in presences(m, launcher, Level::Active).iter().filter(|it| it.before) {
                 // If the migration waits for this start, that makes a cycle, and the guest is restarted instead.

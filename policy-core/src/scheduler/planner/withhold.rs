@@ -141,7 +141,9 @@ impl Busy {
         if action.element.kind == ElementKind::Pseudo && !is_fencing {
             return false;
         }
-        if involved(m, action).any(is_changing) {
+        // The inventory of a host that is about to lose its power would bring claims that the fencing does not end.
+        let host = m[a].resource.filter(|_| m[a].task == Task::Start).and_then(|r| m[r].remote_node);
+        if involved(m, action).any(is_changing) || host.is_some_and(|host| self.fenced.contains(&host)) {
             return true;
         }
         let Some(r) = m[a].resource else {
