@@ -26,7 +26,7 @@ pub(crate) struct Connections {
 struct RemoteHost {
     introduction: Option<Introduction>,
     /// Its inventory, until its welcome follows.
-    inventory: BTreeMap<String, Resource>,
+    inventory: Option<BTreeMap<String, Resource>>,
     reported_unreadable: BTreeSet<Unread>,
 }
 
@@ -34,9 +34,9 @@ struct RemoteHost {
 pub(crate) enum Output {
     Driver(RemoteOutput),
     Controller(RemoteInput),
-    /// The host has accepted the connection, and has this inventory.
+    /// The host has accepted the connection, and has this inventory. `pacemaker-remoted` and older releases have none.
     Connected {
-        inventory: BTreeMap<String, Resource>,
+        inventory: Option<BTreeMap<String, Resource>>,
         is_handed_over: bool,
     },
     /// No result will come any more.
@@ -115,7 +115,7 @@ impl Connections {
                 Ok(Later::ToleratedTimeout(timeout)) => self.outbox.emit(NodeEvent::tolerated(timeout, remote)),
                 // The driver logs it.
                 Ok(Later::Transcript(_)) => {}
-                Ok(Later::Inventory(all)) => self.hosts.entry(remote.to_owned()).or_default().inventory = all,
+                Ok(Later::Inventory(all)) => self.hosts.entry(remote.to_owned()).or_default().inventory = Some(all),
                 Ok(Later::CheckWatchdog(_) | Later::Entry(..)) => {}
                 Err(unread) => self.report_unreadable(remote, unread),
             },

@@ -33,6 +33,8 @@ struct Machine {
     disputed: BTreeSet<String>,
     /// The entries that a probe has made. Their services may have been started under other ids.
     found: BTreeSet<String>,
+    /// It is a remote node that has sent its inventory, so nothing else can be active there.
+    has_reported: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -176,13 +178,15 @@ impl Machines {
         &mut self,
         cx: &Context<'_>,
         remote: &str,
-        resources: BTreeMap<String, Resource>,
+        resources: Option<BTreeMap<String, Resource>>,
         is_handed_over: bool,
     ) {
-        let before = self.remote.insert(remote.to_owned(), Machine::default());
+        let before =
+            self.remote.insert(remote.to_owned(), Machine { has_reported: resources.is_some(), ..Machine::default() });
+        self.needs_review = true;
         debug_assert!(before.is_none(), "the last connection has ended");
         let mut primitives = Vec::new();
-        for (name, resource) in resources {
+        for (name, resource) in resources.unwrap_or_default() {
             let mut entry = resource.inherited();
             // A connection that is handed over keeps its histories.
             if is_handed_over && entry.state == State::Inherited && has_history(cx.cib(), remote, &name) {

@@ -23,7 +23,8 @@ impl Machines {
                 machine.inventory.entries().iter().filter(|it| !matches!(it.1.state, State::Known | State::Released));
             open.map(move |(name, entry)| (remote.cloned(), name.clone(), entry.clone()))
         });
-        let (open, mut any) = (open.collect::<Vec<_>>(), false);
+        let open = open.collect::<Vec<_>>();
+        let mut any = self.release_deleted(cx, claims);
         self.needs_review = false;
         self.migrations.is_incoming = false;
         for (remote, name, entry) in open {
@@ -44,6 +45,22 @@ impl Machines {
             }
         }
         any
+    }
+
+    /// Ends the claims on deleted resources that the inventory of a remote node lacks, as after its reboot. No probe
+    /// would end them. Returns whether there were any.
+    fn release_deleted(&mut self, cx: &Context<'_>, claims: &mut Claims<'_>) -> bool {
+        let lacks = |remote: &str, name: &str| {
+            self.remote.get(remote).is_some_and(|it| it.has_reported && !it.inventory.entries().contains_key(name))
+        };
+        let mut stale = if self.remote.is_empty() { Vec::new() } else { claims.claims_where(lacks) };
+        stale.retain(|(remote, name)| {
+            !claims.is_configured(cx, name) && !claims.is_target(cx.config.id, Some(remote), name)
+        });
+        for (remote, name) in &stale {
+            self.outbox.push(Output::Release { remote: Some(remote.to_string()), name: name.to_string() });
+        }
+        !stale.is_empty()
     }
 
     fn probe_again(&mut self, remote: Option<&str>, resource: Primitive) {

@@ -220,11 +220,14 @@ impl Ownership {
 
     /// The resources that have a claim in the guest of this VM or container.
     pub(crate) fn claims_inside(&self, launcher: &str) -> Vec<Name> {
+        let claims = self.claims_where(|machine, _| self.launcher_of(machine) == Some(launcher));
+        claims.into_iter().map(|(_, resource)| resource).collect()
+    }
+
+    /// The machine and the resource of each claim that `selects` accepts.
+    pub(crate) fn claims_where(&self, selects: impl Fn(&str, &str) -> bool) -> Vec<(Name, Name)> {
         let claims = self.record.claims(Role::Started, |_| true).into_iter();
-        claims
-            .filter(|(machine, _)| self.launcher_of(machine) == Some(launcher))
-            .map(|(_, resource)| resource)
-            .collect()
+        claims.filter(|(machine, resource)| selects(machine, resource)).collect()
     }
 
     /// Whether such a migration may be unfinished.

@@ -75,7 +75,7 @@ pub(crate) enum Later {
     ToleratedTimeout(ToleratedTimeout),
     /// To the client of `pacemaker-remoted` alone: the `stonith-watchdog-timeout` that its host must honour.
     CheckWatchdog(String),
-    /// From a host, before its welcome: its inventory, unless that is empty. The body is JSON.
+    /// From a host, before its welcome: its inventory. The body is JSON.
     Inventory(std::collections::BTreeMap<String, Resource>),
     /// To a host: an entry of its inventory begins or ends without an operation there. The body is JSON.
     Entry(String, Option<Resource>),

@@ -271,9 +271,7 @@ impl RemoteExecutor {
                 let _ = self.executor.cancel(now, &operation.resource, &operation.task, operation.interval_ms);
             }
         }
-        if !self.inventory.entries().is_empty() {
-            self.send(&FromRemote::Later(Later::Inventory(inventory::resources(&self.inventory)).encode()));
-        }
+        self.send(&FromRemote::Later(Later::Inventory(inventory::resources(&self.inventory)).encode()));
         let uptime = now.saturating_sub(self.started);
         self.send(&FromRemote::Welcome { uptime, next_call: self.next_call, standby: self.standby });
         self.send(&FromRemote::Later(Later::Introduction(Introduction::here(None)).encode()));

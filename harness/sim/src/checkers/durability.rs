@@ -64,6 +64,8 @@ impl Marks {
     /// One of so many `nodes` has lost its disk.
     pub(crate) fn erased(&mut self, id: u32, nodes: usize) {
         self.not_stored(id);
+        // The node comes back as another copy, which has taken part in none of the earlier changes.
+        self.seen.iter_mut().for_each(|seen| seen.group.retain(|other| *other != id));
         for mark in self.acknowledged.values_mut() {
             mark.stored_by.retain(|other| *other != id);
             mark.in_every_quorum &= mark.stored_by.len() * 2 > nodes;
