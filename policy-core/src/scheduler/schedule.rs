@@ -107,9 +107,9 @@ impl Model {
         placement::health(self);
         config::constraints::unpack(self);
         super::strict::fence_guests_with_hosts(self);
-        super::strict::keep_prerequisites_outside_guests(self);
         placement::criteria(self);
         actions::implicit(self);
+        planner::keep_prerequisites_outside(self);
         actions::changes(self);
         placement::assign(self);
         if self.wants.location_only {

@@ -5,9 +5,9 @@
 
 use super::actions::{can_be_fenced, launcher, mark_for_fencing};
 use super::graph::CompactGraph;
-use super::model::{Document, EntryIx, Kind, Model, NodeFlags, NodeIx, NodeKind, ResourceIx, Score, Symbol, Task};
+use super::model::{Document, EntryIx, Model, NodeFlags, NodeIx, NodeKind, ResourceIx, Symbol, Task};
 use super::placement::pins::Placements;
-use super::planner::{Dependency, Level, Revision, Revisions, ordered_pairs};
+use super::planner::{Dependency, Level, Revision, Revisions};
 use cib_core::cib::pairs;
 use cib_core::rules::is_true;
 use std::collections::{BTreeMap, BTreeSet};
@@ -157,29 +157,6 @@ pub(super) fn fence_guests_with_hosts(m: &mut Model) {
             };
             if matches!(m[launcher].active[..], [host] if is_fenced(host)) {
                 mark_for_fencing(m, node, "its host is fenced", false);
-            }
-        }
-    }
-}
-
-/// Bans from a guest what its launcher is ordered after. The scheduler would place it there to balance the load, and
-/// then drop the ordering ([OR-6.6]). Other instances of a clone still satisfy it.
-pub(super) fn keep_prerequisites_outside_guests(m: &mut Model) {
-    let guests = Vec::from_iter(m.nodes_in_order().filter(|&it| m.strict.enabled && m[it].kind == NodeKind::Guest));
-    let mut prerequisites = BTreeMap::<ResourceIx, Vec<ResourceIx>>::new();
-    for (first, then) in if guests.is_empty() { BTreeSet::new() } else { ordered_pairs(m) } {
-        prerequisites.entry(then).or_default().push(first);
-    }
-    for guest in guests {
-        let mut open = Vec::from_iter(launcher(m, guest).map(|it| m.top(it)));
-        let mut found = BTreeSet::from_iter(open.clone());
-        while let Some(then) = open.pop() {
-            for &first in prerequisites.get(&then).into_iter().flatten().filter(|&&first| found.insert(first)) {
-                open.push(first);
-                // To move one that runs there would restart the guest.
-                if m[first].kind() < Kind::Clone && !m[first].active.contains(&guest) {
-                    m.adjust(first, Some(guest), Score::NEG_INFINITY);
-                }
             }
         }
     }

@@ -15,6 +15,7 @@ impl Ownership {
     /// The configuration has changed.
     pub(crate) fn configure(&mut self, cx: &Context<'_>, watchdog: &Watchdog) {
         self.limits = None;
+        self.note_inherited_remotes(cx);
         self.update_nodes(cx, watchdog);
         let (cib, id) = (cx.cib(), cx.config.id.to_string());
         let mut entries =

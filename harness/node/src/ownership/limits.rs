@@ -5,6 +5,7 @@ use crate::cib::configuration_of;
 use crate::context::Context;
 use cib_core::xml::Document;
 use harness_ownership::{Limit, Name, Role};
+use policy_core::Options;
 use policy_core::scheduler::model::{Model, QuorumPolicy, Resource, ResourceFlags};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -64,6 +65,18 @@ impl Roles {
 }
 
 impl Limits {
+    pub(super) fn read(cib: &Document, options: &Options) -> Limits {
+        let mut cib = configuration_of(cib);
+        cib.append(cib.root(), "status");
+        let model = policy_core::prepare(cib).ok().and_then(|cib| Model::read(&cib, options).ok());
+        let unreadable = || Limits { is_enforced: true, fences_unseen: true, ..Limits::default() };
+        model.as_ref().map_or_else(unreadable, Limits::of)
+    }
+
+    pub(super) fn relies_on_startup_fencing(&self) -> bool {
+        self.is_enforced && self.fences_unseen
+    }
+
     fn of(model: &Model) -> Limits {
         let options = &model.options;
         let primitives = model.resources.iter().filter(|resource| resource.is_primitive());
@@ -120,12 +133,6 @@ impl Ownership {
     pub(super) fn limits(&mut self, cx: &Context<'_>) -> &Limits {
         let options = cx.scheduling();
         self.limits.take_if(|limits| limits.expires.is_some_and(|at| at <= options.clock));
-        self.limits.get_or_insert_with(|| {
-            let mut cib: Document = configuration_of(cx.cib());
-            cib.append(cib.root(), "status");
-            let model = policy_core::prepare(cib).ok().and_then(|cib| Model::read(&cib, &options).ok());
-            let unreadable = || Limits { is_enforced: true, fences_unseen: true, ..Limits::default() };
-            model.as_ref().map_or_else(unreadable, Limits::of)
-        })
+        self.limits.get_or_insert_with(|| Limits::read(cx.cib(), &options))
     }
 }

@@ -6,6 +6,7 @@ mod limits;
 mod migrations;
 mod operations;
 mod refusals;
+mod unseen_remotes;
 
 use self::limits::Limits;
 use self::refusals::Refusals;
@@ -56,6 +57,7 @@ pub(crate) struct Ownership {
     limits: Option<Limits>,
     refusals: Refusals,
     hidden_migrations: migrations::HiddenMigrations,
+    unseen: unseen_remotes::UnseenRemotes,
     outbox: Outbox<Output>,
 }
 
@@ -118,6 +120,7 @@ impl Ownership {
             limits: None,
             refusals: Refusals::default(),
             hidden_migrations: migrations::HiddenMigrations::default(),
+            unseen: unseen_remotes::UnseenRemotes::default(),
             outbox: Outbox::default(),
         }
     }

@@ -9,7 +9,6 @@ mod operation_history;
 pub(crate) mod permissions;
 mod session;
 mod status_protection;
-mod unseen_remotes;
 mod writes;
 
 pub(crate) use permissions::Permissions;

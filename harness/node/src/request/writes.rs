@@ -1,7 +1,6 @@
 //! The writes of a node to the CIB, from their submission to their answer.
 
 use super::agent_writes::admit_agent;
-use super::unseen_remotes::InheritedRemotes;
 use crate::context::Context;
 use crate::outbox::Outbox;
 use crate::{Event, Reply};
@@ -56,7 +55,6 @@ pub(crate) struct Requests {
     pending: BTreeMap<u64, Writer>,
     /// The results of clients' writes by their ids, if the driver takes them.
     results: Option<Vec<(u64, Result<(), Code>)>>,
-    remotes: InheritedRemotes,
     outbox: Outbox<Output>,
 }
 
@@ -88,24 +86,13 @@ pub(crate) enum Output {
 
 impl Default for Requests {
     fn default() -> Self {
-        Requests {
-            last_id: 1,
-            pending: BTreeMap::new(),
-            results: None,
-            remotes: InheritedRemotes::default(),
-            outbox: Outbox::default(),
-        }
+        Requests { last_id: 1, pending: BTreeMap::new(), results: None, outbox: Outbox::default() }
     }
 }
 
 impl Requests {
     pub(crate) fn outbox(&mut self) -> &mut Outbox<Output> {
         &mut self.outbox
-    }
-
-    /// The configuration has changed.
-    pub(crate) fn configure(&mut self, cx: &Context<'_>) {
-        self.remotes.configure(cx);
     }
 
     /// Writes with all rights.
@@ -128,14 +115,17 @@ impl Requests {
         debug_assert!(writer.is_client(), "the node's own writes are not screened");
         let id = self.await_reply(writer);
         let tentative = admit_agent(cx, &mut request);
-        if let Some(objection) = self.remotes.objection(cx, &request) {
-            self.outbox.call_attention(objection);
-            return self.handle_reply(cx, id, Err(Code::Eperm), None);
-        }
         match self.screen(cx, request) {
             Ok(request) => self.outbox.push(Output::Submit { id, request, tentative }),
             Err(code) => self.handle_reply(cx, id, Err(code), None),
         }
+    }
+
+    /// Answers a client's request with an error, and logs the reason.
+    pub(crate) fn refuse(&mut self, cx: &Context<'_>, writer: Writer, reason: String) {
+        let id = self.await_reply(writer);
+        self.outbox.call_attention(reason);
+        self.handle_reply(cx, id, Err(Code::Eperm), None);
     }
 
     /// Sends a request of the node's own components.

@@ -58,9 +58,11 @@ impl Services {
 
     fn on_command(&mut self, now: Duration, command: Command) -> Result<(), RequestError> {
         match command {
-            Command::Submit(writer, request) => {
-                self.with_requests(now, |it, cx| it.submit_for_client(cx, writer, request))
-            }
+            Command::Submit(writer, request) => match self.ownership.object_to_deletion(&context!(self, now), &request)
+            {
+                Some(reason) => self.with_requests(now, |it, cx| it.refuse(cx, writer, reason)),
+                None => self.with_requests(now, |it, cx| it.submit_for_client(cx, writer, request)),
+            },
             Command::Query(number, request) => {
                 self.offload(now, Task::Query { number, cib: self.replica.snapshot(), request: Box::new(request) });
             }

@@ -115,7 +115,6 @@ impl Services {
         services.with_watchdog(now, Watchdog::assume_stored_promise);
         services.configure_fencer(now);
         services.with_ownership(now, Ownership::configure);
-        services.requests.configure(&context!(services, now));
         services.update_ownership_support();
         services
     }

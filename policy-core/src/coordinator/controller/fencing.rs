@@ -226,6 +226,8 @@ impl Controller {
                 updates.push(attributes::Update::new(name, Some(value), target));
             }
         }
+        let is_remote = action.element.node.as_ref().is_some_and(|place| place.uuid == target);
+        updates.iter_mut().for_each(|update| update.remote = is_remote);
         self.outputs.push_back(Output::Attribute(attributes::Request::Update(updates)));
     }
 

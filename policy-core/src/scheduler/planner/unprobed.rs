@@ -2,7 +2,9 @@
 //!
 //! The scheduler orders them after the probes that it plans there. These rules cover the machines without such a probe.
 
-use super::presence::{Level, action_of, action_with_id, is_planned, planned, presences};
+use super::prerequisites::{Roles, prerequisites_of_nodes};
+use super::presence::{Level, action_of, is_planned, presences};
+use super::revisions::Revision;
 use super::safeguards::Safeguards;
 use crate::scheduler::actions::{is_discoverable, launcher};
 use crate::scheduler::graph::CompactGraph;
@@ -20,8 +22,7 @@ pub(super) struct Unprobed {
     machines: Vec<NodeIx>,
     /// The planned probes, by node and primitive.
     probes: BTreeSet<(NodeIx, Symbol)>,
-    /// For each remote host that the plan connects, the ids of the actions that this is ordered after, without probes.
-    before_connection: BTreeMap<NodeIx, BTreeSet<u32>>,
+    prerequisites: BTreeMap<NodeIx, Roles>,
 }
 
 /// The planned probes of a guest's launcher.
@@ -52,18 +53,7 @@ impl Unprobed {
         }
         let probes = graph.steps.iter().map(action_of).filter(|&a| is_probe(m, a));
         let probes = probes.filter_map(|a| Some((m[a].node?, m[m[a].resource?].xml_id))).collect();
-        let inputs: BTreeMap<u32, _> = graph.steps.iter().map(|step| (step.action.element.id, &step.inputs)).collect();
-        let awaited = |host: NodeIx| {
-            let mut open = vec![planned(m, m[host].connection?, Task::Start, None)?.number()];
-            let mut found = BTreeSet::new();
-            while let Some(id) = open.pop() {
-                let direct = inputs.get(&id).copied().into_iter().flatten();
-                open.extend(direct.filter(|&&it| !is_probe(m, action_with_id(it)) && found.insert(it)));
-            }
-            Some((host, found))
-        };
-        let before_connection = m.nodes_in_order().filter(|&node| m[node].is_remote()).filter_map(awaited).collect();
-        Unprobed { machines, probes, before_connection }
+        Unprobed { machines, probes, prerequisites: prerequisites_of_nodes(m, &m.strict.dependencies) }
     }
 
     /// Whether a machine may run a resource, and no probe of this plan would find it. Where discovery is off, only a
@@ -80,16 +70,16 @@ impl Unprobed {
         is_turned_off && m[machine].kind != NodeKind::Bundle && is_unseen(m, machine) && !is_banned(m, r, machine)
     }
 
-    /// Whether the connection to a host needs an action. Its resource has then never run there, nor in a guest there.
-    fn is_needed_by(&self, host: NodeIx, a: ActionIx) -> bool {
-        self.before_connection.get(&host).is_some_and(|all| all.contains(&a.number()))
+    /// Whether the connection to a host needs a role. That has then never run there, nor in a guest there.
+    fn is_needed_by(&self, m: &Model, host: NodeIx, role: (ResourceIx, Level)) -> bool {
+        m[host].is_remote() && self.prerequisites.get(&host).is_some_and(|all| all.contains(&role))
     }
 
-    /// Whether an action can do without a probe of a guest's launcher. One on a remote host could keep it waiting for
+    /// Whether a role can begin without a probe of a guest's launcher. One on a remote host could keep it waiting for
     /// ever, and only a container of a bundle can run there.
-    fn may_skip(&self, m: &Model, a: ActionIx, guest: NodeIx, probe: ActionIx) -> bool {
+    fn may_skip(&self, m: &Model, role: (ResourceIx, Level), guest: NodeIx, probe: ActionIx) -> bool {
         let host = m[probe].node.filter(|&host| m[host].is_remote());
-        host.is_some_and(|host| m[guest].kind == NodeKind::Guest || self.is_needed_by(host, a))
+        host.is_some_and(|host| m[guest].kind == NodeKind::Guest || self.is_needed_by(m, host, role))
     }
 }
 
@@ -101,10 +91,10 @@ fn locations(m: &Model, r: ResourceIx, node: NodeIx) -> impl Iterator<Item = (&L
 
 /// Whether the configuration keeps a resource off a remote node.
 fn is_banned(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
-    let scores = locations(m, r, node).filter(|(location, _)| location.role.is_none()).map(|(_, score)| score);
+    let mut scores = locations(m, r, node).filter(|(location, _)| location.role.is_none()).map(|(_, score)| score);
     let is_exclusive = [r, m.top(r)].iter().any(|&it| m[it].is(ResourceFlags::EXCLUSIVE_PROBES));
     let has_guest = |&it: &ResourceIx| m[it].remote_node.is_some_and(|guest| m[guest].kind == NodeKind::Guest);
-    scores.reduce(Score::add).is_some_and(Score::is_negative)
+    scores.any(|score| score == Score::NEG_INFINITY)
         || (is_exclusive && locations(m, r, node).all(|(location, _)| location.probe != ProbeMode::Exclusive))
         || m[r].launched.iter().any(has_guest)
 }
@@ -116,15 +106,15 @@ impl Safeguards {
         let is_service =
             |&r: &ResourceIx| m[r].is(ResourceFlags::NEEDS_FENCING) && !m[r].is(ResourceFlags::REMOTE_CONNECTION);
         let Some(r) = m[a].resource.filter(|r| !unprobed.machines.is_empty() && is_service(r)) else { return };
-        let rivals = match m[a].task {
-            Task::Start if m[r].active.is_empty() => vec![r],
+        let (level, rivals) = match m[a].task {
+            Task::Start if m[r].active.is_empty() => (Level::Active, vec![r]),
             // A guest can run a container of a bundle, and so a promoted replica.
-            Task::Promote => m.leaves(m.top_with_bundle(r)),
+            Task::Promote => (Level::Promoted, m.leaves(m.top_with_bundle(r))),
             _ => return,
         };
         let mut machines = unprobed.machines.clone();
         machines.retain(|&machine| {
-            !unprobed.is_needed_by(machine, a) && rivals.iter().any(|&it| unprobed.may_hide(m, it, machine))
+            !unprobed.is_needed_by(m, machine, (r, level)) && rivals.iter().any(|&it| unprobed.may_hide(m, it, machine))
         });
         if machines.is_empty() || (m[a].task == Task::Start && has_room_beside(m, r, &machines)) {
             return;
@@ -132,10 +122,11 @@ impl Safeguards {
         for machine in machines {
             let name = m.node_name(machine);
             let Some(launcher) = launcher(m, machine) else {
-                self.blocked.insert(a, format!("it may run on {name}, which is not connected yet"));
+                // Unlike a blocked action, this lets a connection go on that is only optionally ordered after it.
+                self.revise(Revision::Hold(r, level), a, format!("it may run on {name}, which is not connected yet"));
                 continue;
             };
-            let probes = launcher_probes(m, machine).filter(|&probe| !unprobed.may_skip(m, a, machine, probe));
+            let probes = launcher_probes(m, machine).filter(|&probe| !unprobed.may_skip(m, (r, level), machine, probe));
             probes.for_each(|probe| self.order(probe, a));
             for place in presences(m, launcher, Level::Active).iter().filter(|it| it.before) {
                 // If the migration waits for this start, that makes a cycle, and the guest is restarted instead.

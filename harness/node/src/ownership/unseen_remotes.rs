@@ -1,0 +1,73 @@
+//! Refuses to delete a remote host or guest that may still run services from before a restart of the cluster.
+//!
+//! Until it is connected, neither the status nor the record knows of them. After its deletion, nothing would probe or
+//! fence it ([OW-9.4]).
+
+use super::Ownership;
+use super::limits::Limits;
+use crate::context::Context;
+use cib_core::cib::{Holder, Request};
+use cib_core::xml::{Document, XmlNode};
+use harness_ownership::Name;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The remote nodes that were configured when this process joined the cluster, as long as they may run such services.
+/// Those that are added later have run nothing without a claim.
+#[derive(Clone, Debug, Default)]
+pub(super) struct UnseenRemotes {
+    /// Each with its launcher if it is a guest.
+    nodes: BTreeMap<Name, Option<Name>>,
+    has_joined: bool,
+}
+
+/// Both a connection and a fencing write the attribute `node_fenced`.
+fn seen(cib: &Document) -> BTreeSet<&str> {
+    let states = cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status));
+    let is_seen = |&it: &XmlNode| cib.attr(it, "node_fenced").is_some() || cib.child(it, "lrm").is_some();
+    states.filter(is_seen).filter_map(|it| cib.id(it)).collect()
+}
+
+impl Ownership {
+    /// The configuration has changed.
+    pub(super) fn note_inherited_remotes(&mut self, cx: &Context<'_>) {
+        self.unseen.has_joined |= cx.has_coordinator();
+        if !self.unseen.has_joined {
+            self.unseen.nodes = self.limits(cx).remotes.clone();
+        }
+    }
+
+    /// Forgets the nodes that were connected or fenced, and the guests whose launchers are known to run nowhere.
+    fn forget_seen_remotes(&mut self, cx: &Context<'_>) {
+        let (seen, record, nodes) = (seen(cx.cib()), &self.record, &mut self.unseen.nodes);
+        nodes.retain(|name, _| !seen.contains(&**name));
+        // A container can also run on a remote host.
+        if record.is_settled() && record.unaccounted().next().is_none() && nodes.values().all(Option::is_some) {
+            nodes.retain(|_, launcher| launcher.iter().any(|it| record.owners(it).next().is_some()));
+        }
+    }
+
+    /// Why a client's request must not be executed, if it deletes such a node.
+    pub(crate) fn object_to_deletion(&mut self, cx: &Context<'_>, request: &Request) -> Option<String> {
+        if !self.unseen.nodes.is_empty() && cx.has_coordinator() {
+            self.forget_seen_remotes(cx);
+        }
+        if self.unseen.nodes.is_empty() || !self.is_shared() || !self.limits(cx).relies_on_startup_fencing() {
+            return None;
+        }
+        let mut after = cx.replica.trusted().clone();
+        after.try_perform(request, Holder::Member).ok()?.result.ok()?;
+        let is_configuration = after.version().epoch != cx.replica.trusted().version().epoch;
+        let kept = is_configuration.then(|| Limits::read(after.document(), &cx.scheduling()))?.remotes;
+        let configured = self.limits(cx).remotes.clone();
+        let is_deleted = |it: &(&Name, _)| configured.contains_key(it.0) && !kept.contains_key(it.0);
+        let (name, launcher) = self.unseen.nodes.iter().find(is_deleted)?;
+        let remedy = match launcher {
+            Some(launcher) => format!("stop {launcher}"),
+            None => format!("switch it off and run `stonith_admin --confirm {}`", cib_core::quoting::shell(name)),
+        };
+        Some(format!(
+            "{name} is not deleted: it has not been connected since the cluster started, and may still run services. \
+            First let the cluster connect to it, or {remedy}"
+        ))
+    }
+}
