@@ -100,6 +100,7 @@ impl Model {
             return graph::build_compact(self);
         }
         super::strict::read_revisions(self);
+        actions::find_guests_without_key(self);
         planner::freeze(self);
         super::strict::fence_unfinished_stops(self);
         super::strict::fence_required(self);

@@ -39,6 +39,8 @@ pub(crate) struct Strict {
     pub(crate) fenced_hosts: BTreeSet<NodeIx>,
     /// Remote hosts and guests that have been connected or fenced since the status was last empty.
     pub(crate) seen_remotes: BTreeSet<NodeIx>,
+    /// Guests and replicas that need no unfencing.
+    pub(crate) guests_without_key: BTreeSet<NodeIx>,
     /// Nodes that cannot be unfenced.
     pub(crate) kept_fenced: Vec<NodeIx>,
     /// Primitives with a failed monitor that has expired.

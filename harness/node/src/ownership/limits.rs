@@ -6,7 +6,7 @@ use crate::context::Context;
 use cib_core::xml::Document;
 use harness_ownership::{Limit, Name, Role};
 use policy_core::Options;
-use policy_core::scheduler::model::{Model, QuorumPolicy, Resource, ResourceFlags};
+use policy_core::scheduler::model::{Model, NodeKind, QuorumPolicy, Resource, ResourceFlags};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The limits of a primitive's roles; `None` if any number is allowed.
@@ -34,6 +34,8 @@ pub(super) struct Limits {
     pub(super) in_maintenance: BTreeSet<Name>,
     /// The remote nodes, each with its launcher if it is a guest.
     pub(super) remotes: BTreeMap<Name, Option<Name>>,
+    /// Those that are replicas of bundles.
+    pub(super) replicas: BTreeSet<Name>,
     /// When a rule may change them, in seconds since 1970.
     expires: Option<i64>,
 }
@@ -104,6 +106,12 @@ impl Limits {
             has_unfencing: model.unfencing,
             in_maintenance,
             remotes,
+            replicas: model
+                .nodes
+                .iter()
+                .filter(|it| it.kind == NodeKind::Bundle)
+                .map(|it| model.text(it.name).into())
+                .collect(),
             expires: model.next_expiry(),
         }
     }

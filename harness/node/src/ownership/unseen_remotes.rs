@@ -38,11 +38,16 @@ impl Ownership {
 
     /// Forgets the nodes that were connected or fenced, and the guests whose launchers are known to run nowhere.
     fn forget_seen_remotes(&mut self, cx: &Context<'_>) {
+        let replicas = self.limits(cx).replicas.clone();
         let (seen, record, nodes) = (seen(cx.cib()), &self.record, &mut self.unseen.nodes);
         nodes.retain(|name, _| !seen.contains(&**name));
-        // A container can also run on a remote host.
-        if record.is_settled() && record.unaccounted().next().is_none() && nodes.values().all(Option::is_some) {
-            nodes.retain(|_, launcher| launcher.iter().any(|it| record.owners(it).next().is_some()));
+        // The container of a replica can also run on a remote host, or in a guest.
+        let has_other_nodes = nodes.keys().any(|name| !replicas.contains(name));
+        if record.is_settled() && record.unaccounted().next().is_none() {
+            nodes.retain(|name, launcher| {
+                (has_other_nodes && replicas.contains(name))
+                    || launcher.as_ref().is_none_or(|it| record.owners(it).next().is_some())
+            });
         }
     }
 
@@ -62,6 +67,9 @@ impl Ownership {
         let is_deleted = |it: &(&Name, _)| configured.contains_key(it.0) && !kept.contains_key(it.0);
         let (name, launcher) = self.unseen.nodes.iter().find(is_deleted)?;
         let remedy = match launcher {
+            Some(launcher) if self.record.owners(launcher).next().is_none() => {
+                format!("to all other nodes, which may run {launcher}")
+            }
             Some(launcher) => format!("stop {launcher}"),
             None => format!("switch it off and run `stonith_admin --confirm {}`", cib_core::quoting::shell(name)),
         };

@@ -112,7 +112,11 @@ impl Simulation {
         for ((resource, node), active) in active_by_history(cib).iter().filter(|((_, node), _)| is_known(node)) {
             let connected = self.index(node).is_some_and(|at| self.links.contains_key(&(at, resource.clone())));
             let truly = connected || self.world.instances().any(|i| i.resource == resource && i.node == node);
-            if *active != truly {
+            // Without a connection no monitor runs. An unmanaged resource counts as active until the next probe.
+            let is_unmonitored = || {
+                self.index(node).is_none() && is_unmanaged(cib, resource) && self.links.keys().all(|it| it.1 != *node)
+            };
+            if *active != truly && (truly || !is_unmonitored()) {
                 let (says, is) = if *active { ("started", "not running") } else { ("stopped", "running") };
                 return Some(format!("{resource} is {is} on {node}, the CIB says it is {says}"));
             }

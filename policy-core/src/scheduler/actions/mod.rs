@@ -31,6 +31,7 @@ pub use probe::{probe, probes};
 pub use remote::remote_orderings;
 pub use shutdown::fencing_and_shutdown;
 pub use transition::{of, resources};
+pub(crate) use unfence::find_guests_without_key;
 pub use unfence::is_unfenced;
 
 /// The pseudo-action that makes nodes record the maintenance state of remote nodes [AC-16.4].

@@ -65,7 +65,21 @@ fn definition_changed(m: &mut Model, device: ResourceIx, node: NodeIx, all: &str
 /// Whether the node has been unfenced.
 #[must_use]
 pub fn is_unfenced(m: &Model, node: NodeIx) -> bool {
-    m.attribute(node, "#node-unfenced").is_some_and(|value| value != "0")
+    m.strict.guests_without_key.contains(&node) || m.attribute(node, "#node-unfenced").is_some_and(|value| value != "0")
+}
+
+/// Finds the guests and replicas that no unfencing device names. They reach the storage through their hosts.
+pub(crate) fn find_guests_without_key(m: &mut Model) {
+    if !(m.strict.enabled && m.unfencing && m.has_remote_nodes) {
+        return;
+    }
+    let parameters = devices(m).into_iter().flat_map(|device| m.parameters_on(device, None));
+    let lists = Vec::from_iter(parameters.filter(|(name, _)| matches!(&**name, "pcmk_host_list" | "pcmk_host_map")));
+    let is_named = |node| {
+        let mut words = lists.iter().flat_map(|(_, list)| list.split([' ', '\t', '\n', ',', ';', ':', '=']));
+        words.any(|word| word.eq_ignore_ascii_case(m.node_name(node)))
+    };
+    m.strict.guests_without_key = m.nodes_in_order().filter(|&node| m[node].is_guest() && !is_named(node)).collect();
 }
 
 /// The node's `on` action, optional.
@@ -78,7 +92,10 @@ pub(super) fn trigger(m: &mut Model, r: Option<ResourceIx>, node: NodeIx, reason
     if !m.unfencing || r.is_some_and(|r| !m[r].is(ResourceFlags::FENCE_DEVICE)) {
         return;
     }
-    let fit = |m: &Model, n: NodeIx| m[n].online() && !m[n].is(NodeFlags::UNCLEAN) && !m[n].is(NodeFlags::SHUTDOWN);
+    let fit = |m: &Model, n: NodeIx| {
+        let is_up = m[n].online() && !m[n].is(NodeFlags::UNCLEAN) && !m[n].is(NodeFlags::SHUTDOWN);
+        is_up && !m.strict.guests_without_key.contains(&n)
+    };
     let request = Fencing { operation: Some(sym::ON), required: true, reason, priority_delay: false };
     if fit(m, node) {
         fence(m, node, request);

@@ -12,7 +12,9 @@ fn is_dispensable(first: &Action, then: &Action) -> bool {
     let is_elsewhere = then.element.router.is_none() && primitive(first) != primitive(then);
     // Connections never run on guests. A probe comes before another stop only to avoid a needless restart, and the
     // connection to a resource's next node only to shorten its outage.
+    // Nor does the VM of a guest run on a remote host, whose connection may need what waits for that probe.
     (fences_guest && then.connects())
+        || (first.is_probe() && first.element.router.is_some() && first.meta("remote_node").is_some())
         || orders_instances(first, then)
         || (first.connects() && takes_down && is_elsewhere)
         || (first.is_probe() && (takes_down || is_down) && instance(first) != instance(then))
