@@ -94,7 +94,9 @@ fn check_end(x: &Execution<'_>, ordering: &Ordering, dependent: &Copy, found: &m
     if m[dependent.node].is_guest() && !x.is_reachable(dependent.node) {
         return;
     }
-    let cannot_stop = dependent.ends.is_empty() && (!x.is_reachable(dependent.node) || is_held(x, dependent, true));
+    // The fencing of its node is no stop of a held copy, and nothing is ordered after it for that copy.
+    let is_left_running = dependent.ends.iter().all(|&end| x.fences(end)) && is_held(x, dependent, true);
+    let cannot_stop = is_left_running || (dependent.ends.is_empty() && !x.is_reachable(dependent.node));
     let outlasts = |copy: &Copy| {
         let lacks_ticket = || without_ticket(m, |_| true).iter().any(|it| m.leaves(it.0).contains(&copy.resource));
         let host = &m[x.host(copy.node, false)];

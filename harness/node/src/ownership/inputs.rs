@@ -126,6 +126,8 @@ impl Ownership {
             self.record.handle_confirmation(machine);
         }
         self.record.handle_fencing_ended(record.id.0.as_str().into(), succeeded);
+        // The transition that asked for the fencing gets its result next.
+        self.review_hidden_migrations();
     }
 
     /// A member has turned out to run the first release. The coordinator tells those that have missed its join.

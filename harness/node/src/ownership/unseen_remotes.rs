@@ -32,7 +32,11 @@ impl Ownership {
     pub(super) fn note_inherited_remotes(&mut self, cx: &Context<'_>) {
         self.unseen.has_joined |= cx.has_coordinator();
         if !self.unseen.has_joined {
-            self.unseen.nodes = self.limits(cx).remotes.clone();
+            // A new node changes its empty configuration several times.
+            let cib = cx.cib();
+            let resources = cib.path(cib.root(), &["configuration", "resources"]);
+            let is_empty = resources.is_none_or(|it| cib.children(it).next().is_none());
+            self.unseen.nodes = if is_empty { BTreeMap::new() } else { self.limits(cx).remotes.clone() };
         }
     }
 

@@ -6,7 +6,7 @@ use crate::fencing::{Fencing, Output};
 use crate::watchdog::Watchdog;
 use crate::wire::Envelope;
 use crate::{Asker, FencingQuestion, FencingReply, RequestError};
-use agents::fencer::{self, Fencer};
+use agents::fencer::{self, Fencer, OperationState};
 use std::time::Duration;
 
 impl Services {
@@ -51,6 +51,10 @@ impl Services {
                 record.target = self.canonical_name(&record.target);
                 self.with_ownership(now, |it, cx, _| it.note_fencing_result(cx, &record));
                 self.machines.note_claims_changed();
+                let has_failed = record.state == OperationState::Failed && record.action != "on";
+                if has_failed && record.target == self.config.name && self.shutdown.is_requested() {
+                    self.watchdog.note_failed_fencing();
+                }
                 self.with_fencing(now, |it, cx, fencer| it.handle_result(cx, fencer, record));
             }
             fencer::Output::Device { run, exit } => self.executor.handle_exit(now, run, exit),

@@ -68,6 +68,8 @@ struct Departures {
     unmanaged: Option<(u64, Unmanaged)>,
     /// While a departure waits for this node's withdrawal: when it gives that up.
     deadline: Option<Duration>,
+    /// A fencing of this node has failed while it shuts down. The coordinator does not let it go.
+    is_fencing_target: bool,
 }
 
 /// What runs on this machine, and how far its node has come in ending that.

@@ -125,10 +125,16 @@ impl Watchdog {
         let staying = cx.group().iter().filter(|id| !leaving.contains(id)).copied().collect();
         // In maintenance this node may be the next to stop, when too few are left to store its withdrawal.
         let is_last_chance = !self.promises.votes().are_in_every_quorum(&staying);
+        let will_leave = local.is_shutting_down && !self.departures.is_fencing_target;
         local.is_leaving
             || !self.keeps_quorum(cx)
-            || (local.is_shutting_down && self.unmanaged(cx, local.inventory) != Unmanaged::None)
+            || (will_leave && self.unmanaged(cx, local.inventory) != Unmanaged::None)
             || (is_last_chance && self.unmanaged(cx, local.inventory) == Unmanaged::All)
+    }
+
+    /// A fencing of this node has failed during its shutdown. It promises again, so that the next attempt can succeed.
+    pub(crate) fn note_failed_fencing(&mut self) {
+        self.departures.is_fencing_target = true;
     }
 
     /// The declaration that this node has to make now, if any.

@@ -69,16 +69,17 @@ impl Simulation {
         })
     }
 
-    /// The members of a node's ring, if that works and has quorum by the whole node list.
+    /// The members of a node's ring, if that works and has quorum by the whole node list. Its members tell each other
+    /// how many votes they expect, so all of them must have that list.
     fn quorate_group(&self, at: NodeIx) -> Option<Vec<u32>> {
         let host = &self.hosts[at];
         let can_know = host.paused.is_none() && !self.may_have_stale_vote(at);
-        let node = host.node().filter(|node| can_know && node.member().status().quorate && self.lists_all(node))?;
+        let node = host.node().filter(|node| can_know && node.member().status().quorate)?;
         let (ring, ids) = node.member().status().votes?.members();
         let members = || self.hosts.iter().filter(|it| ids.iter().any(|id| id.0 == it.config.id));
         let is_in_ring = |host: &crate::Host| {
-            let status = host.node().filter(|_| host.paused.is_none()).map(|node| node.member().status());
-            status.is_some_and(|it| {
+            let node = host.node().filter(|node| host.paused.is_none() && self.lists_all(node));
+            node.map(|node| node.member().status()).is_some_and(|it| {
                 it.ring.state == State::Operational
                     && !it.synchronising
                     && it.votes.is_some_and(|v| v.members().0 == ring)
