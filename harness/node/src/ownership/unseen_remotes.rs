@@ -5,6 +5,7 @@
 
 use super::Ownership;
 use super::limits::Limits;
+use crate::cib::configuration_of;
 use crate::context::Context;
 use cib_core::cib::{Holder, Request};
 use cib_core::xml::{Document, XmlNode};
@@ -17,6 +18,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) struct UnseenRemotes {
     /// Each with its launcher if it is a guest.
     nodes: BTreeMap<Name, Option<Name>>,
+    /// The configuration that they are read from, until a client first writes. Reading it builds a scheduler model.
+    unread: Option<Document>,
     has_joined: bool,
 }
 
@@ -32,11 +35,7 @@ impl Ownership {
     pub(super) fn note_inherited_remotes(&mut self, cx: &Context<'_>) {
         self.unseen.has_joined |= cx.has_coordinator();
         if !self.unseen.has_joined {
-            // A new node changes its empty configuration several times.
-            let cib = cx.cib();
-            let resources = cib.path(cib.root(), &["configuration", "resources"]);
-            let is_empty = resources.is_none_or(|it| cib.children(it).next().is_none());
-            self.unseen.nodes = if is_empty { BTreeMap::new() } else { self.limits(cx).remotes.clone() };
+            self.unseen.unread = Some(configuration_of(cx.cib()));
         }
     }
 
@@ -57,6 +56,9 @@ impl Ownership {
 
     /// Why a client's request must not be executed, if it deletes such a node.
     pub(crate) fn object_to_deletion(&mut self, cx: &Context<'_>, request: &Request) -> Option<String> {
+        if let Some(configuration) = self.unseen.unread.take() {
+            self.unseen.nodes = Limits::read(&configuration, &cx.scheduling()).remotes;
+        }
         if !self.unseen.nodes.is_empty() && cx.has_coordinator() {
             self.forget_seen_remotes(cx);
         }
