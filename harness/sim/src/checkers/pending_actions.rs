@@ -179,8 +179,10 @@ impl PendingActions {
 
     /// Call this after every input to a node. Reports an action that its timer should have ended.
     pub(crate) fn overdue(&mut self, now: Duration, at: NodeIx, me: &str) -> Option<String> {
-        let &(_, name) = self.deadlines.iter().take_while(|(due, _)| *due < now).find(|(_, name)| name.0 == at)?;
-        let pending = self.end(name)?;
+        let &(due, name) = self.deadlines.iter().take_while(|(due, _)| *due < now).find(|(_, name)| name.0 == at)?;
+        self.deadlines.remove(&(due, name));
+        let pending = self.open.get(&name)?;
+        // The timer of a suspended coordinator runs late, so the action has yet to end.
         if self.kept(me, pending.asked) {
             return None;
         }
