@@ -66,12 +66,14 @@ struct Support {
     ends: Vec<ActionIx>,
     /// The actions after which one has it.
     begins: Option<Vec<ActionIx>>,
+    /// The beginnings in groups that stay incomplete, as for lack of capacity. Their clone does not wait for those.
+    partial: Vec<ActionIx>,
 }
 
 impl Support {
     /// Adds an instance, as far as it is on `node`, or on any.
     fn add(&mut self, m: &Model, instance: ResourceIx, level: Level, node: Option<NodeIx>) {
-        let (mut ends, mut begins, mut is_steady) = (Some(Vec::new()), Some(Vec::new()), true);
+        let (mut ends, mut begins, mut is_steady, mut is_complete) = (Some(Vec::new()), Vec::new(), true, true);
         let is_there = |it: &Presence, after| node.is_none_or(|node| host(m, it.node, after) == node);
         for &member in members(m, &instance) {
             let all = presences(m, member, level);
@@ -81,18 +83,22 @@ impl Support {
             }
             is_steady = false;
             let begin = all.iter().filter(|it| is_there(it, true)).find_map(|it| Some(it.begin?.1));
-            for (list, action) in [(&mut ends, present.find_map(|it| it.end)), (&mut begins, begin)] {
-                match (list.as_mut(), action) {
-                    (Some(list), Some(action)) => list.push(action),
-                    _ => *list = None,
-                }
+            is_complete &= begin.is_some();
+            begins.extend(begin);
+            match (ends.as_mut(), present.find_map(|it| it.end)) {
+                (Some(ends), Some(end)) => ends.push(end),
+                _ => ends = None,
             }
         }
         self.is_steady |= is_steady;
         if self.ends.is_empty() {
             self.ends = ends.unwrap_or_default();
         }
-        self.begins = self.begins.take().or(begins);
+        if is_complete {
+            self.begins.get_or_insert(begins);
+        } else {
+            self.partial.extend(begins);
+        }
     }
 }
 
@@ -196,14 +202,14 @@ impl Safeguards {
 
     fn begin_after(&mut self, m: &Model, dependency: &Dependency, it: &Presence, support: &Support) {
         let is_local = dependency.is_local;
-        let Some((begin, _)) = it.begin.filter(|_| !support.is_steady && (is_local || !it.migrates)) else { return };
+        let Some((begin, _)) = it.begin.filter(|_| is_local || !it.migrates) else { return };
         let (first, level) = dependency.first;
+        // A guest's resources cannot be prerequisites of its launcher [OR-6.6].
+        let is_outside = |&&a: &&ActionIx| m[a].node.and_then(|node| launcher(m, node)) != Some(it.resource);
+        support.partial.iter().filter(is_outside).for_each(|&a| self.order(a, begin));
         match &support.begins {
-            Some(begins) => {
-                // A guest's resources cannot be prerequisites of its launcher [OR-6.6].
-                let is_outside = |&&a: &&ActionIx| m[a].node.and_then(|node| launcher(m, node)) != Some(it.resource);
-                begins.iter().filter(is_outside).for_each(|&a| self.order(a, begin));
-            }
+            _ if support.is_steady => {}
+            Some(begins) => begins.iter().filter(is_outside).for_each(|&a| self.order(a, begin)),
             // With interleaving, only the instances beside a promoted one are ordered after the promotion [CL-12.2].
             None if is_local && level == Level::Promoted => {}
             None if dependency.is_by_colocation => {}
