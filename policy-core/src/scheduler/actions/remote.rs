@@ -164,11 +164,12 @@ fn order_on_remote(m: &mut Model, a: ActionIx, task: Task, node: NodeIx, connect
             _ if m.next_role(connection) == Role::Stopped => before_stop(m, a, connection, Kinds::THEN_IMPLIES_FIRST),
             _ => after_start(m, connection, a, Kinds::NONE),
         },
-        Task::Demote => {
-            if matches!(state, Connection::Reconnecting | Connection::Unknown) {
-                after_start(m, connection, a, Kinds::NONE);
-            }
-        }
+        Task::Demote => match state {
+            Connection::Reconnecting | Connection::Unknown => after_start(m, connection, a, Kinds::NONE),
+            // Unless a stop follows it, nothing else keeps the connection open for it.
+            Connection::Alive if m.strict.enabled => before_stop(m, a, connection, Kinds::NONE),
+            _ => {}
+        },
         // A demotion or stop may wait for it, and has to run even if the connection cannot start again.
         Task::Cancel if m.strict.enabled && matches!(state, Connection::Alive | Connection::Stopped) => {}
         _ if is_recurring(m, a) => after_start(m, connection, a, implied),

@@ -128,5 +128,10 @@ pub(super) fn is_reachable(m: &Model, node: NodeIx) -> bool {
 
 /// Whether a member has this connection, or opens it in the plan.
 pub(super) fn is_connected(m: &Model, connection: ResourceIx) -> bool {
-    m[connection].active.iter().any(|&member| m[member].online()) || planned(m, connection, Task::Start, None).is_some()
+    is_open(m, connection) || planned(m, connection, Task::Start, None).is_some()
+}
+
+/// Whether a member has this connection before the plan.
+pub(super) fn is_open(m: &Model, connection: ResourceIx) -> bool {
+    m[connection].active.iter().any(|&member| m[member].online())
 }

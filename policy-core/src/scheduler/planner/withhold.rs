@@ -3,7 +3,7 @@
 //! The status cannot be trusted for a resource with an unfinished action: that may not be recorded yet, and may fail.
 //! So dependencies are taken from the constraints, not only from the orderings of the graph.
 
-use super::presence::action_of;
+use super::presence::{action_of, is_open};
 use crate::scheduler::actions::launcher;
 use crate::scheduler::graph::{Action, CompactGraph, ElementKind};
 use crate::scheduler::model::{
@@ -375,6 +375,11 @@ impl<'a> Search<'a> {
         if let Some(owner) = self.owner(at) {
             open.push(Fact::Resource(owner));
             open.extend(changes_state(action(at).task).then_some(Fact::Unsettled(owner)));
+        }
+        // Until a lost connection is opened again, the resources on its host cannot be relied on.
+        let is_lost = |&r: &ResourceIx| action(at).task == Task::Start && !is_open(self.m, r);
+        if let Some(host) = action(at).resource.filter(is_lost).and_then(|r| self.m[r].remote_node) {
+            open.extend(self.m[host].active.iter().map(|&r| Fact::Unsettled(self.m.top_with_bundle(r))));
         }
     }
 
