@@ -62,9 +62,12 @@ impl Ownership {
         self.outbox.emit(NodeEvent::Refused(refused.clone()));
         // Most refusals are resolved by the next plan. An attribute would only abort that.
         let is_repeated = self.refusals.resources.contains_key(&resource);
-        self.refusals.resources.insert(resource.clone(), (cx.now, is_repeated));
-        if is_repeated {
+        let previous = self.refusals.resources.insert(resource.clone(), (cx.now, is_repeated));
+        if let Some((_, was_shown)) = previous {
             self.show_refusal(cx, &resource, Some(&refused.to_string()));
+            if !was_shown {
+                self.name_deleted_resources(cx, &resource, &obstacles);
+            }
         }
         let (gone, obstacles): (Vec<_>, Vec<_>) = obstacles.into_iter().partition(|it| self.is_gone(cx, &it.0));
         for (host, _) in obstacles.iter().filter(|_| !is_repeated) {
@@ -82,6 +85,20 @@ impl Ownership {
             self.send(Content::Refused(Box::new(Dispute { agent: operation.agent.clone(), obstacles })));
         }
         self.outbox.push(Output::Refuse(operation, refused.reason.to_string()));
+    }
+
+    /// The reason of a refusal names only machines, which misleads if their claims are on a deleted resource.
+    fn name_deleted_resources(&mut self, cx: &Context<'_>, refused: &str, obstacles: &[Obstacle]) {
+        for (machine, claimed) in obstacles {
+            if let Some(deleted) = claimed.as_ref().filter(|claimed| !self.is_configured(cx, claimed)) {
+                self.outbox.call_attention(format!(
+                    "{refused} may be the same service as the deleted {deleted}, which has not been stopped on {}. \
+                    In maintenance, end that, or give the service up with `crm_resource --refresh --resource {}`",
+                    name_of_machine(cx, machine),
+                    cib_core::quoting::shell(deleted)
+                ));
+            }
+        }
     }
 
     fn show_refusal(&mut self, cx: &Context<'_>, resource: &str, text: Option<&str>) {

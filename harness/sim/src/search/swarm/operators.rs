@@ -1,7 +1,7 @@
 //! Draws what operators do while the faults happen.
 
 use super::resources::{self, Kind};
-use super::{Cluster, Draw, block};
+use super::{Cluster, Draw, REPAIR, block};
 use std::time::Duration;
 
 type Action = fn(&mut Draw, &mut Cluster, Duration);
@@ -14,6 +14,12 @@ pub(super) fn draw(draw: &mut Draw, cluster: &mut Cluster) {
             let time = draw.time();
             action(draw, cluster, time);
         }
+    }
+    // A pushed CIB can bring back a node's maintenance. Like that of the cluster, it ends with the repairs.
+    if cluster.events.iter().any(|(_, event)| event == "push cib") {
+        let events = cluster.events.iter().map(|(_, event)| event.clone());
+        let ends: Vec<_> = events.filter(|event| event.starts_with("crm node ready ")).collect();
+        ends.into_iter().for_each(|end| cluster.at(REPAIR, end));
     }
     if cluster.has_ticket {
         cluster.at(Duration::from_secs(25), "crm site ticket grant site1");
