@@ -20,6 +20,14 @@ fn is_dispensable(first: &Action, then: &Action) -> bool {
         || (first.is_probe() && (takes_down || is_down) && instance(first) != instance(then))
 }
 
+/// Whether it is the ordering that keeps the connection to a remote node open for a demotion there.
+fn holds_connection(first: &Action, then: &Action) -> bool {
+    first.element.operation == "demote"
+        && matches!(then.element.operation.as_str(), "stop" | "migrate_to")
+        && first.element.router.is_some()
+        && primitive(then) == first.element.node.as_ref().map(|node| node.name.as_str())
+}
+
 /// Whether it is the ordering between the stops of two groups in an ordered clone. After an interrupted migration, the
 /// members on one node can count for different instances, and their own order matters more.
 fn orders_instances(first: &Action, then: &Action) -> bool {
@@ -51,7 +59,7 @@ fn instance(action: &Action) -> Option<(&str, &str)> {
 
 /// Adds orderings that the scheduler lacks, and drops dispensable ones from cycles. Returns the order that results.
 pub(crate) fn correct_orderings(graph: &mut CompactGraph) -> Sequence {
-    let added = add_orderings(graph);
+    let mut added = add_orderings(graph);
     loop {
         let sequence = Sequence::of(&*graph);
         let mut has_changed = false;
@@ -60,7 +68,16 @@ pub(crate) fn correct_orderings(graph: &mut CompactGraph) -> Sequence {
             let action = |at: usize| &graph.steps[at].action;
             let mut dropped = Vec::from_iter(edges.clone().filter(|it| is_dispensable(action(it.0), action(it.1))));
             if dropped.is_empty() {
-                dropped.extend(edges.find(|edge| added.contains(edge)));
+                dropped.extend(edges.clone().find(|edge| added.contains(edge)));
+            }
+            if dropped.is_empty()
+                && let Some((demote, end)) = edges.find(|it| holds_connection(action(it.0), action(it.1)))
+            {
+                dropped.push((demote, end));
+                // The demotion uses the next connection instead.
+                let reopens = |it: &Action| it.element.operation == "start" && primitive(it) == primitive(action(end));
+                let start = graph.steps.iter().position(|step| reopens(&step.action));
+                added.extend(start.map(|start| (start, demote)).filter(|&edge| add_input(graph, edge)));
             }
             for (first, then) in dropped {
                 let id = graph.steps[first].action.element.id;
@@ -89,12 +106,14 @@ fn add_orderings(graph: &mut CompactGraph) -> BTreeSet<(usize, usize)> {
         // With `on-fail=demote` an unpromoted instance may be demoted again, which would cancel its new monitor.
         pairs(graph, instance, does("demote"), monitors),
     ];
-    let is_new = |&(first, then): &(usize, usize)| {
-        let id = graph.steps[first].action.element.id;
-        let inputs = &mut graph.steps[then].inputs;
-        inputs.binary_search(&id).map_err(|at| inputs.insert(at, id)).is_err()
-    };
-    added.into_iter().flatten().filter(is_new).collect()
+    added.into_iter().flatten().filter(|&edge| add_input(graph, edge)).collect()
+}
+
+/// Returns whether the ordering is new.
+fn add_input(graph: &mut CompactGraph, (first, then): (usize, usize)) -> bool {
+    let id = graph.steps[first].action.element.id;
+    let inputs = &mut graph.steps[then].inputs;
+    inputs.binary_search(&id).map_err(|at| inputs.insert(at, id)).is_err()
 }
 
 /// Each step that `is_first` selects, with each that has the same key and that `is_then` selects.
