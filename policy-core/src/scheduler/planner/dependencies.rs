@@ -3,7 +3,7 @@
 //! The scheduler passes flags between pseudo-actions, which misses cases. These rules look at the primitives.
 
 use super::blocked::{followers, is_fixed, is_held};
-use super::presence::{Level, Presence, host, instances, is_planned, is_reachable, members, presences};
+use super::presence::{Level, Presence, host, instances, is_planned, is_reachable, members, planned, presences};
 use super::revisions::Revision;
 use super::safeguards::Safeguards;
 use super::urgency::is_urgent;
@@ -97,6 +97,9 @@ impl Support {
         if is_complete {
             self.begins.get_or_insert(begins);
         } else {
+            // These support nothing, so they are not worth the wait for a guest or remote host.
+            let is_connecting = |r| planned(m, r, Task::Start, None).is_some();
+            begins.retain(|&a| !m[a].node.and_then(|node| m[node].connection).is_some_and(is_connecting));
             self.partial.extend(begins);
         }
     }
@@ -126,6 +129,16 @@ impl Dependency {
             }
         }
         false
+    }
+
+    /// Whether the dependent has to be demoted once the prerequisite is gone. The scheduler does that only in the plan
+    /// that ends the prerequisite, which may be aborted.
+    fn may_demote(&self, m: &Model) -> bool {
+        let is_known = |&r: &ResourceIx| !is_fixed(m, r) && m[r].active.iter().all(|&node| is_reachable(m, node));
+        self.symmetric
+            && self.then.1 == Level::Promoted
+            && !self.is_by_colocation
+            && m.leaves(self.first.0).iter().all(is_known)
     }
 
     /// A blocked or unmanaged dependent cannot follow a prerequisite that it is colocated with, so it needs the one on
@@ -164,7 +177,7 @@ impl Safeguards {
                 .iter()
                 .any(|&r| changing.contains(&m.top_with_bundle(r)) || m.strict.without_ticket.contains(&r))
         };
-        for dependency in m.strict.dependencies.iter().filter(changes) {
+        for dependency in m.strict.dependencies.iter().filter(|it| changes(it) || it.may_demote(m)) {
             let (supports, nothing, is_local) = (dependency.supports(m), Support::default(), dependency.is_local);
             let (then, level) = dependency.then;
             for dependent in instances(m, then, level).iter().flat_map(|it| members(m, it)) {
@@ -228,11 +241,11 @@ impl Safeguards {
         let reason = || format!("{} depends on it, and is {state} on {}", m.id(dependent), m.node_name(it.node));
         // A ticket may have ended the prerequisite while this one was blocked. The scheduler would leave it promoted.
         let is_gone = !support.is_steady && support.begins.is_none() && !may_stay;
-        if is_gone
-            && it.end.is_none()
-            && m.strict.without_ticket.contains(&dependent)
-            && m[dependent].is(ResourceFlags::MANAGED)
-        {
+        let lacks_ticket = || m.strict.without_ticket.contains(&dependent) && m[dependent].is(ResourceFlags::MANAGED);
+        let is_left_over = || {
+            support.ends.is_empty() && dependency.may_demote(m) && !is_fixed(m, dependent) && is_reachable(m, it.node)
+        };
+        if is_gone && it.end.is_none() && (lacks_ticket() || is_left_over()) {
             self.revisions.insert(Revision::Restart(dependent, it.level), String::new());
         }
         for &end in support.ends.iter().filter(|&&end| !support.is_steady && !m[end].pseudo()) {
