@@ -13,7 +13,7 @@ use crate::scheduler::placement::unassign_fully;
 use crate::scheduler::planner::{Level, Revision};
 
 /// The completion of a task of a collective `[OR-1.3]`; completions stay as they are.
-pub(super) fn completion_task(task: Task) -> Option<Task> {
+fn completion_task(task: Task) -> Option<Task> {
     Some(match task {
         Task::Start | Task::Running => Task::Running,
         Task::Stop | Task::Stopped => Task::Stopped,

@@ -2,7 +2,6 @@
 
 use cib_core::rules::{HealthScores, Score, parse_boolean};
 
-use super::collective::completion_task;
 use super::relate::order;
 use crate::scheduler::actions;
 use crate::scheduler::config::reference;
@@ -161,7 +160,7 @@ fn unpack_simple(m: &mut Model, constraint: Element, strict: Strictness, symmetr
         let name = format!("clone-one-or-more:{}", m.config.id(constraint).unwrap_or_default());
         let gate = gate(m, &name, minimum);
         for instance in m[first].children.clone() {
-            count_at_gate(m, instance, first_task, gate);
+            order(m, (instance, first_task), gate, Kinds::MIN_RUNNABLE | Kinds::SHOWS_THEN);
         }
         order(m, gate, (then, then_task), forward | Kinds::BLOCKS);
     } else {
@@ -194,12 +193,6 @@ fn gate(m: &mut Model, name: &str, minimum: i32) -> ActionIx {
     let (gate, _) = actions::singleton(m, name);
     m[gate].required_count = minimum;
     gate
-}
-
-/// Makes an action one of those that a gate counts. Pacemaker counts a group or clone as soon as that begins.
-fn count_at_gate(m: &mut Model, r: ResourceIx, task: Task, gate: ActionIx) {
-    let completion = completion_task(task).filter(|_| m.strict.enabled && !m[r].is_primitive());
-    order(m, (r, completion.unwrap_or(task)), gate, Kinds::MIN_RUNNABLE | Kinds::SHOWS_THEN);
 }
 
 /// A `resource_set` of an ordering `[OR-3.7]`.
@@ -274,7 +267,7 @@ fn order_between(m: &mut Model, one: &Set, two: &Set, strict: Strictness, symmet
     if !require_all {
         let gate = gate(m, &format!("one-or-more:{}", one.id), 1);
         for &r in &one.resources {
-            count_at_gate(m, r, first, gate);
+            order(m, (r, first), gate, Kinds::MIN_RUNNABLE | Kinds::SHOWS_THEN);
         }
         for &r in &two.resources {
             order(m, gate, (r, then), kinds | Kinds::BLOCKS);

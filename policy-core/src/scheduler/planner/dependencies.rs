@@ -3,7 +3,9 @@
 //! The scheduler passes flags between pseudo-actions, which misses cases. These rules look at the primitives.
 
 use super::blocked::{followers, is_fixed, is_held};
-use super::presence::{Level, Presence, host, instances, is_planned, is_reachable, members, planned, presences};
+use super::presence::{
+    Level, Presence, awaits_connection, host, instances, is_planned, is_reachable, members, presences,
+};
 use super::revisions::Revision;
 use super::safeguards::Safeguards;
 use super::urgency::is_urgent;
@@ -59,25 +61,28 @@ pub(super) fn is_promotable(m: &Model, r: ResourceIx) -> bool {
 
 /// What the instances of a prerequisite offer to a dependent.
 #[derive(Default)]
-struct Support {
+pub(super) struct Support {
     /// Whether one of them has the role throughout the plan.
-    is_steady: bool,
+    pub(super) is_steady: bool,
+    /// Whether one of them, or a part of it, has the role now.
+    is_present: bool,
     /// The actions that end one which has it now.
     ends: Vec<ActionIx>,
     /// The actions after which one has it.
-    begins: Option<Vec<ActionIx>>,
+    pub(super) begins: Option<Vec<ActionIx>>,
     /// The beginnings in groups that stay incomplete, as for lack of capacity. Their clone does not wait for those.
-    partial: Vec<ActionIx>,
+    pub(super) partial: Vec<ActionIx>,
 }
 
 impl Support {
     /// Adds an instance, as far as it is on `node`, or on any.
-    fn add(&mut self, m: &Model, instance: ResourceIx, level: Level, node: Option<NodeIx>) {
+    pub(super) fn add(&mut self, m: &Model, instance: ResourceIx, level: Level, node: Option<NodeIx>) {
         let (mut ends, mut begins, mut is_steady, mut is_complete) = (Some(Vec::new()), Vec::new(), true, true);
         let is_there = |it: &Presence, after| node.is_none_or(|node| host(m, it.node, after) == node);
         for &member in members(m, &instance) {
             let all = presences(m, member, level);
             let mut present = all.iter().filter(|it| it.before && is_reachable(m, it.node) && is_there(it, false));
+            self.is_present |= present.clone().next().is_some();
             if present.clone().any(|it| it.end.is_none() || (it.migrates && node.is_none())) {
                 continue;
             }
@@ -98,8 +103,7 @@ impl Support {
             self.begins.get_or_insert(begins);
         } else {
             // These support nothing, so they are not worth the wait for a guest or remote host.
-            let is_connecting = |r| planned(m, r, Task::Start, None).is_some();
-            begins.retain(|&a| !m[a].node.and_then(|node| m[node].connection).is_some_and(is_connecting));
+            begins.retain(|&a| !awaits_connection(m, a));
             self.partial.extend(begins);
         }
     }
@@ -213,16 +217,20 @@ impl Safeguards {
         }
     }
 
+    pub(super) fn begin_after_all(&mut self, m: &Model, firsts: &[ActionIx], dependent: ResourceIx, begin: ActionIx) {
+        // A guest's resources cannot be prerequisites of its launcher [OR-6.6].
+        let is_outside = |&&a: &&ActionIx| m[a].node.and_then(|node| launcher(m, node)) != Some(dependent);
+        firsts.iter().filter(is_outside).for_each(|&a| self.order(a, begin));
+    }
+
     fn begin_after(&mut self, m: &Model, dependency: &Dependency, it: &Presence, support: &Support) {
         let is_local = dependency.is_local;
         let Some((begin, _)) = it.begin.filter(|_| is_local || !it.migrates) else { return };
         let (first, level) = dependency.first;
-        // A guest's resources cannot be prerequisites of its launcher [OR-6.6].
-        let is_outside = |&&a: &&ActionIx| m[a].node.and_then(|node| launcher(m, node)) != Some(it.resource);
-        support.partial.iter().filter(is_outside).for_each(|&a| self.order(a, begin));
+        self.begin_after_all(m, &support.partial, it.resource, begin);
         match &support.begins {
             _ if support.is_steady => {}
-            Some(begins) => begins.iter().filter(is_outside).for_each(|&a| self.order(a, begin)),
+            Some(begins) => self.begin_after_all(m, begins, it.resource, begin),
             // With interleaving, only the instances beside a promoted one are ordered after the promotion [CL-12.2].
             None if is_local && level == Level::Promoted => {}
             None if dependency.is_by_colocation => {}
@@ -242,9 +250,8 @@ impl Safeguards {
         // A ticket may have ended the prerequisite while this one was blocked. The scheduler would leave it promoted.
         let is_gone = !support.is_steady && support.begins.is_none() && !may_stay;
         let lacks_ticket = || m.strict.without_ticket.contains(&dependent) && m[dependent].is(ResourceFlags::MANAGED);
-        let is_left_over = || {
-            support.ends.is_empty() && dependency.may_demote(m) && !is_fixed(m, dependent) && is_reachable(m, it.node)
-        };
+        let is_left_over =
+            || !support.is_present && dependency.may_demote(m) && !is_fixed(m, dependent) && is_reachable(m, it.node);
         if is_gone && it.end.is_none() && (lacks_ticket() || is_left_over()) {
             self.revisions.insert(Revision::Restart(dependent, it.level), String::new());
         }

@@ -1,9 +1,9 @@
 //! The planner: Pacemaker's plan, corrected where it is unsafe, cannot finish or would be undone.
 //!
-//! It runs the scheduler, and checks the graph against the rules in `dependencies`, `limits`, `deadlocks`,
-//! `colocations` and `safeguards`. A rule adds an ordering, blocks an action, or asks for a *revision*, with which the
-//! scheduler runs again. Then `settling` looks at the plans that would follow, and `withhold` leaves out what depends
-//! on unfinished actions.
+//! It runs the scheduler, and checks the graph against the rules in `dependencies`, `minimums`, `limits`,
+//! `deadlocks`, `colocations` and `safeguards`. A rule adds an ordering, blocks an action, or asks for a *revision*,
+//! with which the scheduler runs again. Then `settling` looks at the plans that would follow, and `withhold` leaves out
+//! what depends on unfinished actions.
 
 mod balancing;
 mod blocked;
@@ -14,6 +14,7 @@ mod dependencies;
 mod guests;
 mod limits;
 mod migrations;
+mod minimums;
 mod orderings;
 mod prerequisites;
 mod presence;

@@ -135,3 +135,8 @@ pub(super) fn is_connected(m: &Model, connection: ResourceIx) -> bool {
 pub(super) fn is_open(m: &Model, connection: ResourceIx) -> bool {
     m[connection].active.iter().any(|&member| m[member].online())
 }
+
+/// Whether an action runs on a remote host or guest whose connection has to start first.
+pub(super) fn awaits_connection(m: &Model, a: ActionIx) -> bool {
+    m[a].node.and_then(|node| m[node].connection).is_some_and(|r| planned(m, r, Task::Start, None).is_some())
+}

@@ -88,6 +88,7 @@ impl Model {
         let changes = graph.steps.iter().map(action_of).filter(|&a| self[a].task != Task::Monitor);
         let changing = changes.filter_map(|a| Some(self.top_with_bundle(self[a].resource?))).collect();
         safeguards.keep_dependencies(self, &changing);
+        safeguards.keep_minimums(self);
         safeguards.keep_limits(self, &changing);
         safeguards.order_surplus_instances(self);
         safeguards.order_renamed(self, &graph);
