@@ -360,10 +360,10 @@ impl Fencer {
 
     /// Starts, or goes on with, an operation whose query made progress [CT-9.6] step 6.
     pub(super) fn consider(&mut self, now: Duration, id: &OperationId) {
-        let active = self.peers.len();
         let Some(operation) = self.operations.get_mut(id) else { return };
         let Some(owned) = operation.owned.as_mut() else { return };
-        if owned.answered.len() >= owned.active_at_start.min(active) {
+        // The reply of a peer that has left does not stand in for that of another.
+        if owned.answered.len() >= owned.active_at_start || self.peers.iter().all(|it| owned.answered.contains(it)) {
             owned.querying = false;
         }
         let target = &operation.record.target;
