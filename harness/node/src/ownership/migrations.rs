@@ -4,12 +4,15 @@
 //! may arrive there after its last probe. Unlike the memory of a coordinator, that outlasts an election.
 
 use super::{Output, Ownership, machine, member_id, name_of_machine};
+use crate::Plan;
 use crate::context::Context;
 use cib_core::xml::{Document, XmlNode};
 use harness_ownership::Name;
+use policy_core::scheduler::graph::Action;
 use policy_core::scheduler::model::{NodeFlags, ResourceFlags, base_name};
 
-/// The resources and targets of the migrations that had not ended at the last plan, which did not know of them.
+/// The resources and targets of the migrations that had not ended at the last plan, which did not know of them or
+/// waits for them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct HiddenMigrations(Vec<(Name, Name)>);
 
@@ -46,6 +49,26 @@ fn shows_migration(cib: &Document, resource: &str, target: &str) -> bool {
     active.flat_map(|history| cib.children(history)).any(|entry| cib.attr(entry, "migrate_target") == Some(target))
 }
 
+/// Whether the source of a migration is about to be fenced, or to give its first result. Either ends the migration, or
+/// leads to another plan.
+fn awaits_source(plan: &Plan, resource: &str, source: &str) -> bool {
+    let cib = &plan.input;
+    let state = states(cib).find(|&state| cib.attr(state, "uname") == Some(source));
+    let entries = state.and_then(|state| history_in(cib, state, resource)).into_iter().flat_map(|it| cib.children(it));
+    let (pending, results): (Vec<_>, Vec<_>) = entries.partition(|&it| cib.attr(it, "call-id") == Some("-1"));
+    let planned = plan.graph.steps.iter().map(|step| &step.action);
+    let mut actions = planned.chain(&plan.context.unfinished).filter(|action| is_on(action, source));
+    let is_awaited = |action: &Action| match &action.primitive {
+        Some(primitive) => primitive.id == resource && results.is_empty(),
+        None => action.meta("stonith_action").is_some_and(|it| it != "on"),
+    };
+    actions.any(is_awaited) || (results.is_empty() && !pending.is_empty())
+}
+
+fn is_on(action: &Action, node: &str) -> bool {
+    action.element.node.as_ref().is_some_and(|place| place.name == node)
+}
+
 impl Ownership {
     /// Empties the histories in the scheduler's input that may predate the arrival of a migration, so that the plan
     /// probes there.
@@ -65,6 +88,30 @@ impl Ownership {
             }
         }
         self.hidden_migrations = HiddenMigrations(hidden);
+    }
+
+    /// Leaves the shutdowns of a plan to a later one, if a resource may still arrive on a leaving node. It would stay
+    /// active there, and the node would have to be fenced. The other nodes wait too, because it may need their votes.
+    pub(crate) fn keep_migration_targets(&mut self, cx: &Context<'_>, plan: &mut Plan) {
+        let (shutdowns, others): (Vec<_>, Vec<_>) =
+            plan.graph.steps.iter().partition(|step| step.action.element.operation == "do_shutdown");
+        // The coordinator's own fencing follows the shutdowns, so they cannot wait for it.
+        let is_input = |id: u32| others.iter().any(|step| step.inputs.contains(&id));
+        if shutdowns.is_empty() || !self.is_shared() || shutdowns.iter().any(|it| is_input(it.action.element.id)) {
+            return;
+        }
+        let record = &self.record;
+        for (resource, target) in record.targets().filter(|(resource, target)| record.has_source(resource, target)) {
+            let node = name_of_machine(cx, target);
+            let mut sources = record.owners(resource).filter(|&it| it != target).map(|it| name_of_machine(cx, it));
+            if shutdowns.iter().any(|it| is_on(&it.action, &node))
+                && sources.any(|it| awaits_source(plan, resource, &it))
+            {
+                plan.awaits_migration = true;
+                plan.complaints.insert(format!("the shutdown of {node} waits: {resource} may be migrating to it"));
+                self.hidden_migrations.0.push((resource.clone(), target.clone()));
+            }
+        }
     }
 
     /// The absent members that a migration may have reached after a fencing has deleted their histories.

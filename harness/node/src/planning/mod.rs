@@ -184,6 +184,7 @@ impl Planning {
     /// The graph without the actions that are left to a later plan.
     fn executable_part(&mut self, cx: &Context<'_>, plan: Plan) -> CompactGraph {
         self.shutdowns_delayed_at = plan.delays_shutdowns.then_some(cx.cib_changes);
+        let omits_shutdowns = plan.delays_shutdowns || plan.awaits_migration;
         let mut graph = if cx.config.observed { self.last.insert(plan).graph.clone() } else { plan.graph };
         for name in self.notices.delay_actions(cx, &mut graph).into_iter().map(|id| cx.name_of(id)) {
             self.outbox.call_attention(format!(
@@ -191,7 +192,7 @@ impl Planning {
                  their recovery waits until they have stopped, or the node is back"
             ));
         }
-        if self.shutdowns_delayed_at.is_some() {
+        if omits_shutdowns {
             // Only other shutdowns wait for them.
             graph.steps.retain(|step| step.action.element.operation != "do_shutdown");
         }

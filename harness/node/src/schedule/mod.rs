@@ -45,6 +45,8 @@ pub struct Plan {
     pub(crate) devices: unfenceable::State,
     /// Whether its shutdowns are left to a later plan.
     pub(crate) delays_shutdowns: bool,
+    /// Whether they wait for the end of a migration.
+    pub(crate) awaits_migration: bool,
 }
 
 /// Why there is no plan.
@@ -112,6 +114,7 @@ pub(crate) fn plan(
         devices,
         complaints: wrong.map(|message| message.text).chain(blocked).chain(shutdowns).chain(advice).collect(),
         delays_shutdowns: departure.is_delayed,
+        awaits_migration: false,
     })
 }
 

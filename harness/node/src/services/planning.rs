@@ -66,7 +66,10 @@ impl Services {
     fn take_done(&mut self, now: Duration, done: Done) {
         match done.0 {
             Outcome::Query { number, reply } => self.output(crate::Output::Reply { number, reply }),
-            Outcome::Schedule { request, plan } => {
+            Outcome::Schedule { request, mut plan } => {
+                if let Ok(plan) = &mut *plan {
+                    self.with_ownership(now, |it, cx, _| it.keep_migration_targets(cx, plan));
+                }
                 // The directory is Pacemaker's, which may be started again.
                 let may_save = !self.peers.awaits_pacemaker(&self.last_context());
                 self.with_planning(now, |it, cx, watchdog| it.handle_plan(cx, watchdog, &request, *plan, may_save));
