@@ -52,7 +52,8 @@ pub(super) struct Owned {
     /// Devices that unfencing requires were added to the level's.
     pub(super) extended: bool,
     pub(super) querying: bool,
-    pub(super) active_at_start: usize,
+    /// The peers that were sent the query, and have neither replied nor left. One that has joined since did not get it.
+    pub(super) awaited: BTreeSet<String>,
     pub(super) answered: BTreeSet<String>,
     /// Peers with devices, most devices first, among equals the latest answer first.
     pub(super) offers: Vec<(String, Vec<DeviceOffer>)>,
@@ -267,7 +268,7 @@ impl Fencer {
             cursor: 0,
             extended: false,
             querying: true,
-            active_at_start: self.peers.len(),
+            awaited: self.peers.clone(),
             answered: BTreeSet::new(),
             offers: Vec::new(),
             tried: BTreeSet::new(),
@@ -362,8 +363,8 @@ impl Fencer {
     pub(super) fn consider(&mut self, now: Duration, id: &OperationId) {
         let Some(operation) = self.operations.get_mut(id) else { return };
         let Some(owned) = operation.owned.as_mut() else { return };
-        // The reply of a peer that has left does not stand in for that of another.
-        if owned.answered.len() >= owned.active_at_start || self.peers.iter().all(|it| owned.answered.contains(it)) {
+        owned.awaited.retain(|peer| self.peers.contains(peer) && !owned.answered.contains(peer));
+        if owned.awaited.is_empty() {
             owned.querying = false;
         }
         let target = &operation.record.target;
