@@ -46,12 +46,13 @@ fn awaited(m: &Model, firsts: &[Side], minimum: usize) -> Option<Vec<ActionIx>> 
         }
         let complete = supports.iter().filter_map(|it| it.begins.as_ref());
         let (later, sooner): (Vec<_>, Vec<_>) = complete.partition(|it| it.iter().any(|&a| awaits_connection(m, a)));
-        early += usize::from(!sooner.is_empty());
-        if sooner.is_empty() && !later.is_empty() {
+        if !sooner.is_empty() {
+            early += 1;
+            early_actions.extend(sooner.into_iter().flatten().chain(supports.iter().flat_map(|it| &it.partial)));
+        } else if !later.is_empty() {
             late += 1;
             late_actions.extend(later.into_iter().flatten());
         }
-        early_actions.extend(sooner.into_iter().flatten().chain(supports.iter().flat_map(|it| &it.partial)));
     }
     if steady >= minimum {
         return Some(Vec::new());
