@@ -6,6 +6,7 @@
 use super::{Output, Ownership, machine, member_id, name_of_machine};
 use crate::Plan;
 use crate::context::Context;
+use agents::fencer::{Fencer, OperationState};
 use cib_core::xml::{Document, XmlNode};
 use harness_ownership::Name;
 use policy_core::scheduler::graph::Action;
@@ -50,8 +51,10 @@ fn shows_migration(cib: &Document, resource: &str, target: &str) -> bool {
 }
 
 /// Whether the source of a migration is about to be fenced, or to give its first result. Either ends the migration, or
-/// leads to another plan.
-fn awaits_source(plan: &Plan, resource: &str, source: &str) -> bool {
+/// leads to another plan. A fencing that has failed before may never succeed.
+fn awaits_source(plan: &Plan, fencer: &Fencer, resource: &str, source: &str) -> bool {
+    let mut fencings = fencer.history().into_iter().filter(|it| it.target == source && it.action != "on");
+    let has_failed = fencings.find(|it| it.state.is_final()).is_some_and(|it| it.state == OperationState::Failed);
     let cib = &plan.input;
     let state = states(cib).find(|&state| cib.attr(state, "uname") == Some(source));
     let entries = state.and_then(|state| history_in(cib, state, resource)).into_iter().flat_map(|it| cib.children(it));
@@ -60,7 +63,7 @@ fn awaits_source(plan: &Plan, resource: &str, source: &str) -> bool {
     let mut actions = planned.chain(&plan.context.unfinished).filter(|action| is_on(action, source));
     let is_awaited = |action: &Action| match &action.primitive {
         Some(primitive) => primitive.id == resource && results.is_empty(),
-        None => action.meta("stonith_action").is_some_and(|it| it != "on"),
+        None => action.meta("stonith_action").is_some_and(|it| it != "on") && !has_failed,
     };
     actions.any(is_awaited) || (results.is_empty() && !pending.is_empty())
 }
@@ -92,7 +95,7 @@ impl Ownership {
 
     /// Leaves the shutdowns of a plan to a later one, if a resource may still arrive on a leaving node. It would stay
     /// active there, and the node would have to be fenced. The other nodes wait too, because it may need their votes.
-    pub(crate) fn keep_migration_targets(&mut self, cx: &Context<'_>, plan: &mut Plan) {
+    pub(crate) fn keep_migration_targets(&mut self, cx: &Context<'_>, fencer: &Fencer, plan: &mut Plan) {
         let (shutdowns, others): (Vec<_>, Vec<_>) =
             plan.graph.steps.iter().partition(|step| step.action.element.operation == "do_shutdown");
         // The coordinator's own fencing follows the shutdowns, so they cannot wait for it.
@@ -105,10 +108,10 @@ impl Ownership {
             let node = name_of_machine(cx, target);
             let mut sources = record.owners(resource).filter(|&it| it != target).map(|it| name_of_machine(cx, it));
             if shutdowns.iter().any(|it| is_on(&it.action, &node))
-                && sources.any(|it| awaits_source(plan, resource, &it))
+                && sources.any(|it| awaits_source(plan, fencer, resource, &it))
             {
                 plan.awaits_migration = true;
-                plan.complaints.insert(format!("the shutdown of {node} waits: {resource} may be migrating to it"));
+                plan.complaints.insert(format!("shutdowns wait, because {resource} may be migrating to {node}"));
                 self.hidden_migrations.0.push((resource.clone(), target.clone()));
             }
         }
