@@ -401,7 +401,7 @@ impl Controller {
         doc.set_attr(lrm, "id", &self.me.id.to_string());
         let resources = doc.append(lrm, "lrm_resources");
         for (name, remembered) in &self.own.remembered {
-            let in_flight = self.in_flight(name);
+            let in_flight = Self::in_flight(&self.own, name);
             remembered.write(name, in_flight.as_ref(), &mut doc, resources, &self.me.name, REFRESH);
         }
         doc.write_node(root, cib_core::xml::Style::Compact)

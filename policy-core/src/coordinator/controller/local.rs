@@ -2,6 +2,7 @@
 
 use super::agent::agent_of;
 use super::join_history::entries_of;
+use super::lrm::Lrm;
 use super::record::{Record, ResourceHistory, WITHOUT_HISTORY, op_status};
 use super::{Alert, CibWrite, Controller, Event, Message, NodeId, Operation, Output, Receiver, Report, State};
 use crate::coordinator::attributes;
@@ -270,11 +271,11 @@ impl Controller {
         self.delete_in_history(&place.uuid, xpath);
     }
 
-    /// The running or waiting operation of a resource on this node, as a history entry. Pacemaker's controller leaves
+    /// The running or waiting operation of a resource on a machine, as a history entry. Pacemaker's controller leaves
     /// it out when it joins a coordinator, which may then start the resource on another node while the first start is
     /// still running here. So this controller includes it ([CT-6.4]: "the pending entry tells the scheduler that
     /// something may be running").
-    pub(super) fn in_flight(&self, resource: &str) -> Option<Record> {
+    pub(super) fn in_flight(lrm: &Lrm, resource: &str) -> Option<Record> {
         let of = |r: &&Record| {
             let operation = &r.operation;
             operation.resource == resource
@@ -282,7 +283,7 @@ impl Controller {
                 && Record::is_recordable(&operation.task)
                 && !operation.is_reprobe()
         };
-        self.own.operations.values().rev().find(of).map(|record| Record { call_id: -1, ..record.clone() })
+        lrm.operations.values().rev().find(of).map(|record| Record { call_id: -1, ..record.clone() })
     }
 
     /// [CT-6.4]

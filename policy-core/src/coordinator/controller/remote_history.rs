@@ -135,8 +135,13 @@ impl Controller {
             let histories: BTreeMap<&str, XmlNode> = all.filter_map(|one| Some((cib.id(one)?, one))).collect();
             for (resource, remembered) in &lrm.remembered {
                 // Without a history, it is probed.
-                if histories.get(resource.as_str()).is_some_and(|&history| !is_current(cib, history, remembered)) {
-                    writes.push(self.renewal(lrm, resource, remembered));
+                let Some(&history) = histories.get(resource.as_str()) else { continue };
+                let renewal = (!is_current(cib, history, remembered)).then(|| self.renewal(lrm, resource, remembered));
+                let is_kept = !matches!(renewal, Some(CibWrite::Delete { .. }));
+                writes.extend(renewal);
+                // The copy may lack its entry, and a renewal overwrites that with the result before it.
+                if let Some(pending) = Self::in_flight(lrm, resource).filter(|_| is_kept) {
+                    writes.push(self.history_write([(&lrm.place, &pending)]));
                 }
             }
             let is_outdated = |resource: &str, history| {
