@@ -353,7 +353,7 @@ impl Controller {
 
     pub(super) fn take_report(&mut self, remote: Option<&str>, call: u32, mut report: Report) {
         let Some(known) = self.lrm(remote).and_then(|lrm| lrm.operations.get(&call)) else { return };
-        let removal_asked = known.is_awaited();
+        let (removal_asked, is_first) = (known.is_awaited(), known.is_pending());
         let mut operation = Arc::clone(&known.operation);
         // No plan has expected a certain role from the probe of an orphan, so none is a failure.
         if operation.key.is_none() && operation.is_probe() && matches!(report.rc, 0 | 7 | 8) {
@@ -385,6 +385,10 @@ impl Controller {
             return;
         }
         self.settle(&record, cancelled, removal_asked);
+        if cancelled && is_first && record.operation.interval_ms > 0 {
+            // A stop that no plan has ordered has ended it, and the coordinator still waits for its first result.
+            self.reply(&record.operation, Report { rc: 1, op_status: op_status::INVALID, ..record.report.clone() });
+        }
         let Some(lrm) = self.lrm(remote) else { return };
         if let Some(remembered) = lrm.remembered.get_mut(&record.operation.resource) {
             remembered.remember(&record);
