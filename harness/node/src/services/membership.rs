@@ -23,7 +23,12 @@ impl Services {
         self.with_watchdog(self.last_pass, Watchdog::update_nodes);
         self.controller.set_nodes(self.config.whole_cluster());
         self.replica.set_nodes(self.config.whole_cluster().len());
-        self.replica.set_voters(self.config.voters());
+        self.update_voters();
+    }
+
+    /// With `no-quorum-policy=ignore` any node can continue alone, so a majority of disks is not enough for a change.
+    pub(super) fn update_voters(&mut self) {
+        self.replica.set_voters(self.config.voters().filter(|_| !self.controller.options().ignores_quorum));
     }
 
     pub(crate) fn name_of(&self, id: NodeId) -> String {

@@ -86,6 +86,7 @@ impl Services {
             self.machines.note_configuration();
             self.configure_fencer(now);
             self.with_ownership(now, Ownership::configure);
+            self.update_voters();
             self.quorum_of_cib(now);
             self.with_peers(now, |it, cx, _| it.warn_of_unsupported(cx));
         }

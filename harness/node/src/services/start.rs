@@ -101,7 +101,7 @@ impl Services {
         }
         services.fencer.set_node_ids(services.names().clone());
         services.controller.set_nodes(services.config.whole_cluster());
-        services.replica.set_voters(services.config.voters());
+        services.update_voters();
         promises.err().into_iter().for_each(|error| services.call_attention(error));
         for finding in findings {
             services.emit(storage::event_of(&finding));
