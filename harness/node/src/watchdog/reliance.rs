@@ -113,14 +113,24 @@ impl Watchdog {
     /// feeding its watchdog. One that an administrator has removed by a reload counts until this process ends.
     pub(crate) fn update_nodes(&mut self, cx: &Context<'_>) {
         self.configure_votes(cx);
-        let current = BTreeSet::from_iter(cx.config.whole_cluster());
+        let mut current = BTreeSet::from_iter(cx.config.whole_cluster());
         self.listed.extend(&current);
+        if current.is_empty() {
+            // Any node may join, and only `expected_votes` says how many there are. If the CIB has more, it is not
+            // known which of them are counted, so only those are listed that have been members.
+            self.listed.extend(cx.membership.group());
+            let expected = cx.config.totem.quorum.expected_votes.max(1) as usize;
+            current.clone_from(&self.listed);
+            if configured_members(cx.cib()).count() <= expected {
+                current.extend(configured_members(cx.cib()).map(|(id, _)| id));
+            }
+        }
         if cx.is_beside_pacemaker() {
             return;
         }
         let Watchdog { promised, listed, .. } = &*self;
-        let [never_listed, unlisted] = [listed, &current].map(|list| -> BTreeSet<String> {
-            let missing = configured_members(cx.cib()).filter(|(id, _)| !list.is_empty() && !list.contains(id));
+        let [never_listed, unlisted] = [&(listed | &current), &current].map(|list| -> BTreeSet<String> {
+            let missing = configured_members(cx.cib()).filter(|(id, _)| !list.contains(id));
             missing.filter_map(|(_, name)| promised.get(name).cloned()).collect()
         });
         self.outbox.push(Output::Nodes(promised - &never_listed));
