@@ -3,7 +3,7 @@
 use smallvec::SmallVec;
 
 use crate::scheduler::model::{
-    ActionFlags, ActionIx, ActionKey, Kind, Kinds, Level, Model, NodeFlags, ResourceFlags, Task, sym,
+    ActionFlags, ActionIx, ActionKey, Kind, Kinds, Level, Model, NodeFlags, QuorumPolicy, ResourceFlags, Task, sym,
 };
 
 /// Whether the set is exactly this kind.
@@ -33,7 +33,8 @@ pub(crate) fn enters(m: &mut Model, a: ActionIx) -> bool {
         Some(node) => {
             let node = &m[node];
             if node.is_guest() && !node.is(NodeFlags::REMOTE_RESET) {
-                return true;
+                // A partition that fences itself has no member left through which to reach a guest on a remote host.
+                return m.quorate || m.options.no_quorum_policy != QuorumPolicy::Fence;
             }
             match (node.online(), node.unclean()) {
                 (true, false) => return true,
