@@ -18,7 +18,7 @@ const BACKOFF_AFTER: u32 = 10;
 /// make progress.
 const COUNTED_BACKOFF_AFTER: u32 = 30;
 /// The same if a node has refused an action. The probes that follow each refusal make further plans.
-const REFUSED_BACKOFF_AFTER: u32 = 5;
+const REFUSED_BACKOFF_AFTER: u32 = 4;
 /// After this many equal plans, the next one is no longer interrupted by attributes that agents write.
 const MAX_INTERRUPTIONS: u32 = 5;
 /// The longest pause; the first is a second, and each is twice as long as the one before.
@@ -68,10 +68,8 @@ pub(crate) struct Repetitions {
     waiting: Option<(u64, Duration)>,
     /// The action that failed last in the current transition.
     failed: Option<String>,
-    /// Failures were counted.
-    counted: bool,
-    /// An action was refused.
-    refused: bool,
+    /// How many equal plans need no backoff, by the last counted failure or refusal.
+    at_once: Option<u32>,
     /// The backoff is logged only once.
     wait_logged: bool,
     news: Option<Repetition>,
@@ -97,11 +95,11 @@ impl Repetitions {
     }
 
     pub(crate) fn note_count(&mut self) {
-        self.counted = true;
+        self.at_once = Some(COUNTED_BACKOFF_AFTER);
     }
 
     pub(crate) fn note_refusal(&mut self) {
-        self.refused = true;
+        self.at_once = Some(REFUSED_BACKOFF_AFTER);
     }
 
     pub(crate) fn poll(&mut self) -> Option<Repetition> {
@@ -130,11 +128,7 @@ impl Repetitions {
         if self.plans.len() >= MAX_PLANS {
             self.plans.clear();
         }
-        let at_once = match (self.counted, self.refused) {
-            (true, _) => COUNTED_BACKOFF_AFTER,
-            (false, true) => REFUSED_BACKOFF_AFTER,
-            (false, false) => BACKOFF_AFTER,
-        };
+        let at_once = self.at_once.unwrap_or(BACKOFF_AFTER);
         let failed = self.failed.take();
         let times = self.plans.entry(plan).or_default();
         *times += 1;
@@ -214,6 +208,14 @@ mod tests {
         repetitions.note_count();
         let times = (1..).take_while(|_| tried(&mut repetitions, SECOND, "a_start_0")).count();
         assert_eq!((times, repetitions.poll().unwrap().times), (30, 30));
+    }
+
+    #[test]
+    fn refusals_after_a_counted_failure_do_not_delay_it() {
+        let mut repetitions = Repetitions::default();
+        repetitions.note_count();
+        repetitions.note_refusal();
+        assert_eq!((1..).take_while(|_| tried(&mut repetitions, SECOND, "a_start_0")).count(), 4);
     }
 
     #[test]
