@@ -64,8 +64,12 @@ impl Simulation {
         if let Event::Executing { resource, node, task } = event {
             self.note_orderings(at, node, resource, task);
         }
-        let keeps_quorum =
-            matches!(event, Event::FencingAsked { target, .. } if self.old_list_splits_quorum(at, target));
+        let keeps_quorum = match event {
+            Event::FencingAsked { target, .. } | Event::Fenced { target, .. } => {
+                self.old_list_splits_quorum(at, target)
+            }
+            _ => false,
+        };
         let Some(oracles) = &mut self.oracles else { return };
         match event {
             Event::FencingAsked { action, target } if action != "on" => {
@@ -73,7 +77,8 @@ impl Simulation {
             }
             Event::Fenced { action, target, by, ok, .. } if action != "on" => {
                 let by_watchdog = by == target;
-                let request = oracles.requested.remove(target).filter(|it| !(it.keeps_quorum && by_watchdog));
+                let request =
+                    oracles.requested.remove(target).filter(|it| !((it.keeps_quorum || keeps_quorum) && by_watchdog));
                 let times = request.map(|it| it.time).zip(oracles.in_service.get(target));
                 let is_harmless =
                     oracles.shut_down.contains(target) && self.world.instances().all(|it| it.node != target);

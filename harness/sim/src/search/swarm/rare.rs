@@ -16,7 +16,12 @@ pub(super) fn draw(draw: &mut Draw, cluster: &mut Cluster) {
             kind(draw, cluster);
         }
     }
-    // Only the detailed model records the inventories, as real nodes do.
+    // Only the detailed model records the inventories, as real nodes do. Nothing else shows a restarted process the
+    // service of a deleted resource.
+    let has = |start: &str| cluster.events.iter().any(|(_, event)| event.starts_with(start));
+    if !is_detailed && has("die ") && has("crm configure delete ") {
+        cluster.state("model detailed");
+    }
     if is_detailed && draw.chance(if cluster.hosts().len() > cluster.members.len() { 25 } else { 6 }) {
         loss_of_all_processes(draw, cluster);
     }
