@@ -58,8 +58,8 @@ impl fmt::Display for Repetition {
 /// The plans since the coordinator last had nothing to do.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Repetitions {
-    /// How often each was made.
-    plans: BTreeMap<u64, u32>,
+    /// How often each was made, and how often it has waited.
+    plans: BTreeMap<u64, (u32, u32)>,
     /// How often the current one was made.
     times: u32,
     /// The end of the last transition.
@@ -130,16 +130,19 @@ impl Repetitions {
         }
         let at_once = self.at_once.unwrap_or(BACKOFF_AFTER);
         let failed = self.failed.take();
-        let times = self.plans.entry(plan).or_default();
+        let (times, pauses) = self.plans.entry(plan).or_default();
         *times += 1;
         self.times = *times;
-        let Some(pauses) = times.checked_sub(at_once + 1) else { return false };
-        let pause = Duration::from_secs(1 << pauses.min(6)).min(MAX_BACKOFF);
+        if *times <= at_once {
+            return false;
+        }
+        let pause = Duration::from_secs(1 << (*pauses).min(6)).min(MAX_BACKOFF);
+        *pauses += 1;
         self.waiting = Some((plan, now + pause));
         if !std::mem::replace(&mut self.wait_logged, true) {
             let fails = failed.is_some();
             let action = failed.or_else(|| first_action(graph)).unwrap_or_default();
-            self.news = Some(Repetition { action, fails, times: at_once });
+            self.news = Some(Repetition { action, fails, times: self.times - 1 });
         }
         true
     }
@@ -216,6 +219,16 @@ mod tests {
         repetitions.note_count();
         repetitions.note_refusal();
         assert_eq!((1..).take_while(|_| tried(&mut repetitions, SECOND, "a_start_0")).count(), 4);
+    }
+
+    #[test]
+    fn a_refusal_after_many_counted_failures_begins_with_the_shortest_pause() {
+        let mut repetitions = Repetitions::default();
+        repetitions.note_count();
+        assert!((0..20).all(|_| tried(&mut repetitions, SECOND, "a_start_0")));
+        repetitions.note_refusal();
+        assert!(!tried(&mut repetitions, SECOND, "a_start_0"));
+        assert_eq!((repetitions.due(), repetitions.poll().unwrap().times), (Some(2 * SECOND), 20));
     }
 
     #[test]
