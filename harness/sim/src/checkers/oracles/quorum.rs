@@ -46,10 +46,13 @@ impl Simulation {
         }
     }
 
-    /// Whether two nodes have separate quorums, one of them by an incomplete node list.
+    /// Whether two nodes have separate quorums, one of them by an incomplete node list, and the first cannot tell that
+    /// from its own list.
     pub(super) fn old_list_splits_quorum(&self, at: NodeIx, other: &str) -> bool {
+        let id = self.hosts.iter().find(|host| host.name == other).map(|host| NodeId(host.config.id));
         let Some((one, other)) = self.hosts[at].node().zip(self.node(other)) else { return false };
         one.status().quorate
+            && one.member().config().peers.iter().any(|peer| Some(peer.node) == id)
             && other.status().quorate
             && !(self.lists_all(one) && self.lists_all(other))
             && one.group().iter().all(|id| !other.group().contains(id))
