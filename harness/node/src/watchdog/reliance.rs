@@ -113,36 +113,45 @@ impl Watchdog {
     /// feeding its watchdog. One that an administrator has removed by a reload counts until this process ends.
     pub(crate) fn update_nodes(&mut self, cx: &Context<'_>) {
         self.configure_votes(cx);
-        let mut current = BTreeSet::from_iter(cx.config.whole_cluster());
-        self.listed.extend(&current);
-        if current.is_empty() {
-            // Any node may join, and only `expected_votes` says how many there are. If the CIB has more, it is not
-            // known which of them are counted, so only those are listed that have been members.
-            self.listed.extend(cx.membership.group());
-            let expected = cx.config.totem.quorum.expected_votes.max(1) as usize;
-            current.clone_from(&self.listed);
-            if configured_members(cx.cib()).count() <= expected {
-                current.extend(configured_members(cx.cib()).map(|(id, _)| id));
-            }
+        let listed = cx.config.whole_cluster();
+        let is_open = listed.is_empty();
+        let current = if is_open { self.counted_members(cx) } else { BTreeSet::from_iter(listed) };
+        if !is_open {
+            self.listed.extend(&current);
         }
         if cx.is_beside_pacemaker() {
             return;
         }
         let Watchdog { promised, listed, .. } = &*self;
-        let [never_listed, unlisted] = [&(listed | &current), &current].map(|list| -> BTreeSet<String> {
+        let [never_listed, mut unlisted] = [&(listed | &current), &current].map(|list| -> BTreeSet<String> {
             let missing = configured_members(cx.cib()).filter(|(id, _)| !list.contains(id));
             missing.filter_map(|(_, name)| promised.get(name).cloned()).collect()
         });
         self.outbox.push(Output::Nodes(promised - &never_listed));
+        // A node that starts has not seen the others yet.
+        unlisted.retain(|_| !is_open || cx.is_quorate());
         for name in &unlisted - &self.unlisted {
+            let (problem, remedy) = match is_open {
+                true => ("expected_votes is too low to include it. Until it joins, this node", "Raise expected_votes"),
+                false => ("not in this node's corosync.conf. A node that starts with this list", "Correct the list"),
+            };
             self.outbox.call_attention(format!(
-                "{name} is in the CIB, but not in this node's corosync.conf. A node that starts with this list does \
-                not rely on the watchdog of {name}, which can block all resources. Correct the list, or run \
-                `{}` if it is off for good",
+                "{name} is in the CIB, but {problem} does not rely on the watchdog of {name}, which can block all \
+                resources. {remedy}, or run `{}` if it is off for good",
                 cib_core::quoting::crm_command(&["node", "delete", &name])
             ));
         }
         self.unlisted = unlisted;
+    }
+
+    /// The members that the quorum takes into account if any node may join. That is all of the CIB if `expected_votes`
+    /// covers them or most of them were seen, and otherwise only those that were seen.
+    fn counted_members(&mut self, cx: &Context<'_>) -> BTreeSet<u32> {
+        self.listed.extend(cx.group().iter().chain([&cx.config.id]));
+        let members: BTreeSet<u32> = configured_members(cx.cib()).map(|(id, _)| id).collect();
+        let is_covered = members.len() <= cx.config.totem.quorum.expected_votes as usize
+            || members.intersection(&self.listed).count() * 2 > members.len();
+        if is_covered { members } else { self.listed.clone() }
     }
 
     /// Pacemaker assumes that every lost node is reset, and records no promises. A node that cannot honour the setting
