@@ -61,10 +61,14 @@ pub fn merge(base: &Document, ours: &Document, theirs: &Document) -> Result<Docu
         merge.tag(elements, target);
         merge.children(elements, target);
     }
-    merge.moved_apart();
+    let doubled = merge.moved_apart();
     let Merge { mut result, mut conflicts, .. } = merge;
     if conflicts.is_empty() {
         conflicts = validity::enforce(docs, &mut result);
+        if conflicts.is_empty() && !doubled.is_empty() {
+            identity::remove_doubles(docs, &mut result);
+            conflicts = doubled;
+        }
     } else {
         identity::restore_lost(docs, &mut result);
         // These defects are not reported: the result may be invalid only because our side was taken in a conflict.
@@ -245,7 +249,11 @@ impl<'a> Merge<'a> {
 
     /// Finds the elements with an id that both sides took from their parent, but not to the same place: the result
     /// would have them twice, or although one side removed them.
-    fn moved_apart(&mut self) {
+    ///
+    /// Returns the conflicts of elements that the result has twice because it has their parent twice. These count only
+    /// if there is no other conflict, which would name the cause better.
+    fn moved_apart(&mut self) -> Vec<Conflict> {
+        let mut doubled = Vec::new();
         let (docs, merged) = (self.docs, self.result.clone());
         let (found, in_result) = (docs.map(by_id), by_id(&merged));
         for (id, copies) in &in_result {
@@ -255,18 +263,25 @@ impl<'a> Merge<'a> {
             }
             let versions = versions.map(|all| all.first().copied());
             let parents = SIDES.map(|side| docs[side].parent(versions[side]?).map(|parent| key(docs[side], parent)));
-            if winner(|a, b| parents[a] == parents[b]).is_some() {
+            let parents_agree = winner(|a, b| parents[a] == parents[b]).is_some();
+            if parents_agree && copies.len() == 1 {
                 continue;
             }
             let path = self.path(versions);
-            let places = SIDES.map(|side| versions[side].map(|n| self.paths[side].of(n)));
-            self.conflict(path, places);
+            let [base, ours, theirs] = SIDES.map(|side| versions[side].map(|n| self.paths[side].of(n)));
+            let conflict = Conflict { kind: ConflictKind::BothChanged, path, base, ours, theirs };
+            if parents_agree {
+                doubled.push(conflict);
+                continue;
+            }
+            self.conflicts.push(conflict);
             for &n in copies {
                 if self.result.is_alive(n) && merged.parent(n).map(|parent| key(&merged, parent)) != parents[OURS] {
                     self.result.remove(n);
                 }
             }
         }
+        doubled
     }
 }
 

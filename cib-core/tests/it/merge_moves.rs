@@ -58,6 +58,20 @@ fn references_to_one_resource_are_not_moves() {
     assert_eq!(count(&merge(&base, &ours, &theirs).unwrap(), "a"), 3);
 }
 
+#[test]
+fn an_element_that_both_move_into_a_parent_that_they_add_in_different_places_is_a_conflict() {
+    let docs = [
+        "<site><job id='c'/><rack id='g'/></site>",
+        "<site><rack id='g'><host id='k'><job id='c'/></host></rack></site>",
+        "<site><rack id='g'/><host id='k'><job id='c'/></host></site>",
+    ];
+    let [base, ours, theirs] = docs.map(|text| text.parse::<Document>().unwrap());
+    let conflicts = merge(&base, &ours, &theirs).unwrap_err();
+    assert!(conflicts.to_string().starts_with("both changed /site/job[@id='c']"), "{conflicts}");
+    let expected = "<site><rack id='g'><host id='k'><job id='c'/></host></rack><host id='k'/></site>";
+    assert_eq!(conflicts.prefer_ours().to_string(), expected.parse::<Document>().unwrap().to_string());
+}
+
 proptest! {
     #![proptest_config(testkit::seeded_cases!(500))]
 
