@@ -24,10 +24,12 @@ ln -s /lib/systemd/system/dbus.service /lib/systemd/system/systemd-journald.serv
 ln -s /dev/null /etc/systemd/system/systemd-journald-audit.socket
 tr -d - </proc/sys/kernel/random/uuid >/etc/machine-id
 """
-# No node has the right to reboot, so the lab does it when sbd logs that it tries.
+# No node has the right to reboot, so the lab does it when sbd logs that it tries. Any output resets the node, so
+# the warnings of journalctl must go elsewhere (systemd.exec(5): by default they follow the standard output).
 RESETS = """[Service]
 ExecStart=/bin/sh -c 'journalctl --quiet --follow --lines=0 --identifier=sbd | grep --line-buffered "Rebooting system"'
 StandardOutput=file:{folder}/reset.%H
+StandardError=journal
 [Install]
 WantedBy=multi-user.target
 """
