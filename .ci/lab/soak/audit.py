@@ -14,8 +14,10 @@ from .operations import Trial
 # How far the node's process may grow after its first audit. A coordinator needs up to 30 MiB more than others.
 GROWTH = {"memory_kib": 49152, "descriptors": 12, "threads": 8}
 DISK_KIB = 70 * 1024  # the journal rotates at 64 MiB
+# Running monitors hold descriptors for a moment, so the lowest of four counts is taken. A leak is in all of them.
 USAGE = """pid=$(systemctl show --value --property=MainPID metronome); cat /run/boot_id; echo $pid
-awk '/^RssAnon/ { print $2 }' /proc/$pid/status; ls /proc/$pid/fd | wc -l; ls /proc/$pid/task | wc -l
+awk '/^RssAnon/ { print $2 }' /proc/$pid/status
+for _ in 1 2 3 4; do ls /proc/$pid/fd | wc -l; sleep 0.2; done | sort -n | sed -n 1p; ls /proc/$pid/task | wc -l
 du -skc /var/lib/pacemaker /var/lib/metronome /run/metronome /dev/shm 2>/dev/null | awk 'END { print $1 }'"""
 
 
