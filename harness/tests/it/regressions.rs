@@ -100,6 +100,31 @@ fn known_defect_scenarios_fail_as_stated() {
     assert!(unexpected.is_empty(), "{}", unexpected.join("\n"));
 }
 
+/// The statements of a scenario cannot forbid a line of the log.
+#[test]
+#[should_panic(expected = "vm might be active on 2 nodes")]
+fn known_defect_a_change_while_a_migration_stops_its_source_logs_an_error() {
+    let scenario = r#"
+nodes n1 n2 n3
+configure {
+  primitive vm ocf:heartbeat:VirtualDomain params config=/v.xml meta allow-migrate=true op monitor interval=10s
+  location home vm 100: n1
+  primitive power stonith:fence_dummy params pcmk_host_list="n1 n2 n3"
+}
+at 10s agent vm stop takes 10s 1 times
+at 25s crm resource move vm n2
+at 30s crm configure property cluster-recheck-interval=10min
+until 60s
+always at most one vm
+"#;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, scenario).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_metronome"));
+    let output = command.args(["simulate", "--seed", "1"]).arg(file.path()).output().unwrap();
+    assert_eq!(output.status.code(), Some(0));
+    assert_eq!(String::from_utf8_lossy(&output.stdout).lines().find(|line| line.contains("might be active")), None);
+}
+
 #[test]
 fn a_defect_that_passes_or_fails_otherwise_is_reported() {
     let result = |rule: &str| {
