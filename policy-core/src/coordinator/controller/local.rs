@@ -64,6 +64,11 @@ fn resource_of(key: &str) -> String {
     super::matching::split_key(key).map_or(key, |(resource, ..)| resource).to_owned()
 }
 
+/// False with `record-pending=false`.
+fn asks_for_pending_entry(operation: &Operation) -> bool {
+    operation.meta("record_pending").is_none_or(|value| cib_core::rules::is_true(Some(value)))
+}
+
 impl Controller {
     /// Handles an operation for this node, or for a remote node that is connected here ([CT-6.1]).
     pub(super) fn invoke(&mut self, now: Duration, action: &Action, key: &str, feature_set: String) {
@@ -288,10 +293,10 @@ impl Controller {
 
     /// [CT-6.4]
     pub(super) fn write_pending(&mut self, now: Duration, operation: &Operation) {
-        // A member reports its own operations in a join, but nothing else tells a new coordinator of remote ones.
-        let is_needed = operation.remote.is_some() && operation.task != "monitor";
-        let recorded = is_needed || operation.meta("record_pending").is_none_or(|v| cib_core::rules::is_true(Some(v)));
-        if !Record::is_recordable(&operation.task) || !recorded {
+        // A member reports its own operations in a join, but nothing else tells a new coordinator of remote ones, or of
+        // those of a member that is lost while it shuts down.
+        let is_needed = (operation.remote.is_some() || self.shutdown.has_begun()) && operation.task != "monitor";
+        if !Record::is_recordable(&operation.task) || !(is_needed || asks_for_pending_entry(operation)) {
             return;
         }
         let report = self.failed_now(now, 193, op_status::PENDING, "");
@@ -299,6 +304,16 @@ impl Controller {
         let record = Record { operation: Arc::new(operation.clone()), call_id: -1, report, agent };
         let place = self.place_of(operation.remote.as_deref());
         self.write_record(&record, &place);
+    }
+
+    /// Writes the pending entries that `record-pending=false` has left out. A member that is lost after its shutdown
+    /// request is fenced only if its history shows an active resource ([CT-6.4]).
+    pub(super) fn write_omitted_pending(&mut self, now: Duration) {
+        let active = self.own.operations.values().map(|record| &record.operation);
+        let omitted: Vec<_> = active.filter(|operation| !asks_for_pending_entry(operation)).cloned().collect();
+        for operation in omitted {
+            self.write_pending(now, &operation);
+        }
     }
 
     /// Merges one result into the history of a node ([CT-6.2]).

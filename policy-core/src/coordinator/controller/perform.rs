@@ -43,6 +43,7 @@ impl Controller {
             Act::Request => self.request_join(now),
             Act::AskShutdown => {
                 self.shutdown.begin();
+                self.write_omitted_pending(now);
                 self.send(Receiver::All, Message::ShutdownRequest);
             }
             Act::Vote | Act::VoteLate => self.vote(now),
