@@ -17,9 +17,9 @@ pub(super) fn draw(draw: &mut Draw, cluster: &mut Cluster) {
         }
     }
     // Only the detailed model records the inventories, as real nodes do. Nothing else shows a restarted process the
-    // service of a deleted resource.
+    // service of a deleted resource, which a crash or a shutdown in maintenance leaves running.
     let has = |start: &str| cluster.events.iter().any(|(_, event)| event.starts_with(start));
-    if !is_detailed && has("die ") && has("crm configure delete ") {
+    if !is_detailed && (has("die ") || has("stop ")) && has("crm configure delete ") {
         cluster.state("model detailed");
     }
     if is_detailed && draw.chance(if cluster.hosts().len() > cluster.members.len() { 25 } else { 6 }) {
