@@ -1,28 +1,37 @@
 //! What the histories in the status add to the claims: resources that were not probed, or have another id now.
 
 use super::Ownership;
+use super::migrations::unfinished_migrations;
 use crate::cib::history_of;
 use crate::context::Context;
 use cib_core::xml::XmlNode;
 use policy_core::coordinator::controller::{Operation, op_digest};
 use policy_core::scheduler::model::{NodeFlags, NodeIx, Resource, ResourceFlags, base_name};
+use std::cell::LazyCell;
 
 impl Ownership {
-    /// The absent members with an empty history of a managed resource. They have left before its probe, so it may be
-    /// active there, although the status counts a node that has asked to shut down as cleanly down ([OW-9.3]).
-    pub(super) fn left_unprobed(&self, cx: &Context<'_>) -> Vec<String> {
+    /// The absent members on which a managed resource may be active although no result says so: they have left before
+    /// its probe, or during a migration to them. The status counts a node that has asked to shut down as cleanly down
+    /// ([OW-9.3]).
+    pub(super) fn left_without_result(&self, cx: &Context<'_>) -> Vec<String> {
         let cib = cx.cib();
-        let mut empty = Vec::new();
+        let (mut doubtful, migrations) = (Vec::new(), LazyCell::new(|| unfinished_migrations(cib)));
         for state in cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status)) {
             let id = cib.id(state).and_then(|id| id.parse().ok()).filter(|id| !cx.group().contains(id));
             let Some((id, node)) = id.zip(cib.attr(state, "uname")) else { continue };
-            let histories = cib.path(state, &["lrm", "lrm_resources"]).into_iter().flat_map(|all| cib.children(all));
-            let is_empty = |&it: &XmlNode| cib.children(it).next().is_none() && cib.attr(it, "shutdown-lock").is_none();
-            empty.extend(histories.filter(is_empty).filter_map(|it| Some((id, node, cib.id(it)?))));
+            for history in cib.path(state, &["lrm", "lrm_resources"]).into_iter().flat_map(|all| cib.children(all)) {
+                let Some(name) = cib.id(history).filter(|_| cib.attr(history, "shutdown-lock").is_none()) else {
+                    continue;
+                };
+                let is_pending = |entry: XmlNode| cib.attr(entry, "call-id") == Some("-1");
+                if cib.children(history).all(is_pending) || migrations.contains(&(name, node)) {
+                    doubtful.push((id, node, name));
+                }
+            }
         }
-        empty.retain(|&(id, ..)| !self.is_accounted_for(id));
-        let Some(m) = (!empty.is_empty()).then(|| cx.read_model()).flatten() else { return Vec::new() };
-        empty.retain(|&(id, node, name)| {
+        doubtful.retain(|&(id, ..)| !self.is_accounted_for(id));
+        let Some(m) = (!doubtful.is_empty()).then(|| cx.read_model()).flatten() else { return Vec::new() };
+        doubtful.retain(|&(id, node, name)| {
             let is_managed = |it: &Resource| {
                 base_name(m.text(it.id)) == base_name(name)
                     && it.is(ResourceFlags::MANAGED | ResourceFlags::NEEDS_FENCING)
@@ -33,8 +42,8 @@ impl Ownership {
             m.node(node).is_some_and(|it| !m[it].is_remote_type() && !is_spared(it))
                 && m.resources.iter().any(is_managed)
         });
-        empty.dedup_by_key(|it| it.0);
-        empty.into_iter().map(|(_, node, _)| node.to_owned()).collect()
+        doubtful.dedup_by_key(|it| it.0);
+        doubtful.into_iter().map(|(_, node, _)| node.to_owned()).collect()
     }
 
     /// The nodes and ids whose histories have the agent and the parameters of an operation, although those ids are now

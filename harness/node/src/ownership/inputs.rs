@@ -126,6 +126,9 @@ impl Ownership {
             self.record.handle_confirmation(machine);
         }
         self.record.handle_fencing_ended(record.id.0.as_str().into(), succeeded);
+        if !succeeded && record.action != "on" {
+            self.stop_waiting_for_fencing(&record.target);
+        }
         // The transition that asked for the fencing gets its result next.
         self.review_hidden_migrations();
     }
@@ -173,7 +176,7 @@ impl Ownership {
     pub(crate) fn prepare_plan(&mut self, cx: &Context<'_>, cib: &mut Document) -> Vec<String> {
         self.doubt_migration_targets(cx, cib);
         let mut names = self.required_fencing(cx, cib);
-        names.extend(self.left_unprobed(cx).into_iter().chain(self.targets_since_fencing(cx)));
+        names.extend(self.left_without_result(cx).into_iter().chain(self.targets_since_fencing(cx)));
         names
     }
 

@@ -6,16 +6,27 @@
 use super::{Output, Ownership, machine, member_id, name_of_machine};
 use crate::Plan;
 use crate::context::Context;
-use agents::fencer::{Fencer, OperationState};
 use cib_core::xml::{Document, XmlNode};
 use harness_ownership::Name;
 use policy_core::scheduler::graph::Action;
 use policy_core::scheduler::model::{NodeFlags, ResourceFlags, base_name};
+use std::collections::{BTreeMap, BTreeSet};
 
-/// The resources and targets of the migrations that had not ended at the last plan, which did not know of them or
-/// waits for them.
+/// Migrations that have not ended, by resource and target.
 #[derive(Clone, Debug, Default)]
-pub(super) struct HiddenMigrations(Vec<(Name, Name)>);
+pub(super) struct HiddenMigrations {
+    /// Those that the last plan did not know of, or waits for.
+    open: Vec<(Name, Name)>,
+    /// Those for which shutdowns have waited.
+    awaited: BTreeMap<(Name, Name), Source>,
+}
+
+#[derive(Clone, Debug)]
+struct Source {
+    name: String,
+    /// Whether a fencing of it has failed during the wait. The next one may fail too.
+    fencing_failed: bool,
+}
 
 fn states(cib: &Document) -> impl Iterator<Item = XmlNode> {
     cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status))
@@ -25,10 +36,25 @@ fn history_in(cib: &Document, state: XmlNode, resource: &str) -> Option<XmlNode>
     cib.children(cib.path(state, &["lrm", "lrm_resources"])?).find(|&history| cib.id(history) == Some(resource))
 }
 
+/// A pending entry, or else the one with the highest call.
+fn last_entry(cib: &Document, history: XmlNode) -> Option<XmlNode> {
+    let call = |&entry: &XmlNode| cib.attr(entry, "call-id").and_then(|id| id.parse().ok()).unwrap_or(u32::MAX);
+    cib.children(history).max_by_key(call)
+}
+
+/// The resources and targets of the migrations whose sources have done nothing since `migrate_to`.
+pub(super) fn unfinished_migrations(cib: &Document) -> BTreeSet<(&str, &str)> {
+    let all = states(cib).filter_map(|state| cib.path(state, &["lrm", "lrm_resources"]));
+    let migration = |history| {
+        let last = last_entry(cib, history).filter(|&it| cib.attr(it, "operation") == Some("migrate_to"))?;
+        cib.id(history).zip(cib.attr(last, "migrate_target"))
+    };
+    all.flat_map(|histories| cib.children(histories)).filter_map(migration).collect()
+}
+
 /// Whether the last result is a stop, or a probe that has found nothing, and no operation is pending.
 fn shows_stopped(cib: &Document, history: XmlNode) -> bool {
-    let call = |&entry: &XmlNode| cib.attr(entry, "call-id").and_then(|id| id.parse().ok()).unwrap_or(u32::MAX);
-    cib.children(history).max_by_key(call).is_some_and(|last| {
+    last_entry(cib, history).is_some_and(|last| {
         let result = ["operation", "interval", "rc-code"].map(|name| cib.attr(last, name).unwrap_or_default());
         matches!(result, ["stop", "0", "0"] | ["monitor", "0", "7"])
     })
@@ -51,10 +77,8 @@ fn shows_migration(cib: &Document, resource: &str, target: &str) -> bool {
 }
 
 /// Whether the source of a migration is about to be fenced, or to give its first result. Either ends the migration, or
-/// leads to another plan. A fencing that has failed before may never succeed.
-fn awaits_source(plan: &Plan, fencer: &Fencer, resource: &str, source: &str) -> bool {
-    let mut fencings = fencer.history().into_iter().filter(|it| it.target == source && it.action != "on");
-    let has_failed = fencings.find(|it| it.state.is_final()).is_some_and(|it| it.state == OperationState::Failed);
+/// leads to another plan.
+fn awaits_source(plan: &Plan, resource: &str, source: &str, fencing_failed: bool) -> bool {
     let cib = &plan.input;
     let state = states(cib).find(|&state| cib.attr(state, "uname") == Some(source));
     let entries = state.and_then(|state| history_in(cib, state, resource)).into_iter().flat_map(|it| cib.children(it));
@@ -63,7 +87,7 @@ fn awaits_source(plan: &Plan, fencer: &Fencer, resource: &str, source: &str) -> 
     let mut actions = planned.chain(&plan.context.unfinished).filter(|action| is_on(action, source));
     let is_awaited = |action: &Action| match &action.primitive {
         Some(primitive) => primitive.id == resource && results.is_empty(),
-        None => action.meta("stonith_action").is_some_and(|it| it != "on") && !has_failed,
+        None => action.meta("stonith_action").is_some_and(|it| it != "on") && !fencing_failed,
     };
     actions.any(is_awaited) || (results.is_empty() && !pending.is_empty())
 }
@@ -90,12 +114,12 @@ impl Ownership {
                 }
             }
         }
-        self.hidden_migrations = HiddenMigrations(hidden);
+        self.hidden_migrations.open = hidden;
     }
 
     /// Leaves the shutdowns of a plan to a later one, if a resource may still arrive on a leaving node. It would stay
     /// active there, and the node would have to be fenced. The other nodes wait too, because it may need their votes.
-    pub(crate) fn keep_migration_targets(&mut self, cx: &Context<'_>, fencer: &Fencer, plan: &mut Plan) {
+    pub(crate) fn keep_migration_targets(&mut self, cx: &Context<'_>, plan: &mut Plan) {
         let (shutdowns, others): (Vec<_>, Vec<_>) =
             plan.graph.steps.iter().partition(|step| step.action.element.operation == "do_shutdown");
         // The coordinator's own fencing follows the shutdowns, so they cannot wait for it.
@@ -107,13 +131,25 @@ impl Ownership {
         for (resource, target) in record.targets().filter(|(resource, target)| record.has_source(resource, target)) {
             let node = name_of_machine(cx, target);
             let mut sources = record.owners(resource).filter(|&it| it != target).map(|it| name_of_machine(cx, it));
+            let (HiddenMigrations { open, awaited }, key) =
+                (&mut self.hidden_migrations, (resource.clone(), target.clone()));
+            let fencing_failed = awaited.get(&key).is_some_and(|source| source.fencing_failed);
             if shutdowns.iter().any(|it| is_on(&it.action, &node))
-                && sources.any(|it| awaits_source(plan, fencer, resource, &it))
+                && let Some(name) = sources.find(|it| awaits_source(plan, resource, it, fencing_failed))
             {
                 plan.awaits_migration = true;
                 plan.complaints.insert(format!("shutdowns wait, because {resource} may be migrating to {node}"));
-                self.hidden_migrations.0.push((resource.clone(), target.clone()));
+                open.push(key.clone());
+                awaited.insert(key, Source { name, fencing_failed });
             }
+        }
+    }
+
+    /// A fencing has failed. The controller may make no other plan, so shutdowns that wait for it need one.
+    pub(super) fn stop_waiting_for_fencing(&mut self, node: &str) {
+        for source in self.hidden_migrations.awaited.values_mut().filter(|it| it.name == node && !it.fencing_failed) {
+            source.fencing_failed = true;
+            self.outbox.push(Output::PlanAgain("Source of a migration not fenced"));
         }
     }
 
@@ -141,7 +177,8 @@ impl Ownership {
     /// Plans again when such a migration has ended. That is ordered before the result that would let the plan go on.
     pub(super) fn review_hidden_migrations(&mut self) {
         let record = &self.record;
-        let open = &mut self.hidden_migrations.0;
+        let HiddenMigrations { open, awaited } = &mut self.hidden_migrations;
+        awaited.retain(|(resource, to), _| record.has_source(resource, to));
         if open.extract_if(.., |(resource, to)| !record.has_source(resource, to)).count() > 0 {
             self.outbox.push(Output::PlanAgain("Migration ended"));
         }

@@ -68,7 +68,7 @@ impl Services {
             Outcome::Query { number, reply } => self.output(crate::Output::Reply { number, reply }),
             Outcome::Schedule { request, mut plan } => {
                 if let Ok(plan) = &mut *plan {
-                    self.ownership.keep_migration_targets(&context!(self, now), &self.fencer, plan);
+                    self.with_ownership(now, |it, cx, _| it.keep_migration_targets(cx, plan));
                 }
                 // The directory is Pacemaker's, which may be started again.
                 let may_save = !self.peers.awaits_pacemaker(&self.last_context());
