@@ -24,7 +24,7 @@ impl Ownership {
                     continue;
                 };
                 let is_pending = |entry: XmlNode| cib.attr(entry, "call-id") == Some("-1");
-                if cib.children(history).all(is_pending) || migrations.contains(&(name, node)) {
+                if cib.children(history).all(is_pending) || migrations.contains_key(&(name, node)) {
                     doubtful.push((id, node, name));
                 }
             }
@@ -37,8 +37,9 @@ impl Ownership {
                     && it.is(ResourceFlags::MANAGED | ResourceFlags::NEEDS_FENCING)
                     && !it.flags.any(ResourceFlags::FENCE_DEVICE | ResourceFlags::REMOTE_CONNECTION)
             };
-            // What a node has left running in its maintenance is not to be recovered.
-            let is_spared = |it: NodeIx| m[it].is(NodeFlags::MAINTENANCE) && self.has_left(id);
+            // What a node has left running in its maintenance is not to be recovered, nor ended for a failed migration.
+            let migration_failed = || migrations.get(&(name, node)) == Some(&true);
+            let is_spared = |it: NodeIx| m[it].is(NodeFlags::MAINTENANCE) && (self.has_left(id) || migration_failed());
             m.node(node).is_some_and(|it| !m[it].is_remote_type() && !is_spared(it))
                 && m.resources.iter().any(is_managed)
         });

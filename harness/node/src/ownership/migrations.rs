@@ -10,7 +10,7 @@ use cib_core::xml::{Document, XmlNode};
 use harness_ownership::Name;
 use policy_core::scheduler::graph::Action;
 use policy_core::scheduler::model::{NodeFlags, ResourceFlags, base_name};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// Migrations that have not ended, by resource and target.
 #[derive(Clone, Debug, Default)]
@@ -42,12 +42,14 @@ fn last_entry(cib: &Document, history: XmlNode) -> Option<XmlNode> {
     cib.children(history).max_by_key(call)
 }
 
-/// The resources and targets of the migrations whose sources have done nothing since `migrate_to`.
-pub(super) fn unfinished_migrations(cib: &Document) -> BTreeSet<(&str, &str)> {
+/// The resources and targets of the migrations whose sources have done nothing since `migrate_to`, and whether that has
+/// failed.
+pub(super) fn unfinished_migrations(cib: &Document) -> BTreeMap<(&str, &str), bool> {
     let all = states(cib).filter_map(|state| cib.path(state, &["lrm", "lrm_resources"]));
     let migration = |history| {
         let last = last_entry(cib, history).filter(|&it| cib.attr(it, "operation") == Some("migrate_to"))?;
-        cib.id(history).zip(cib.attr(last, "migrate_target"))
+        let has_failed = cib.attr(last, "call-id") != Some("-1") && cib.attr(last, "rc-code") != Some("0");
+        Some((cib.id(history).zip(cib.attr(last, "migrate_target"))?, has_failed))
     };
     all.flat_map(|histories| cib.children(histories)).filter_map(migration).collect()
 }
