@@ -125,6 +125,27 @@ always at most one vm
     assert_eq!(String::from_utf8_lossy(&output.stdout).lines().find(|line| line.contains("might be active")), None);
 }
 
+/// See `docs/hazards.md`, "Without the ownership record". A member of format 1 switches the record off.
+#[test]
+fn a_migration_target_that_leaves_in_maintenance_is_safe_only_with_the_record() {
+    let scenario = r#"
+nodes n1 n2 n3
+configure {
+  primitive vm ocf:heartbeat:VirtualDomain params config=/v.xml meta allow-migrate=true op monitor interval=30s
+  location home vm 100: n1
+  primitive power stonith:fence_dummy params pcmk_host_list="n1 n2 n3"
+}
+at 60s crm resource move vm n2
+at 61s crm node maintenance n2
+at 120s stop n2
+until 180s
+"#;
+    let failure = |more: &str| Case { name: "it".into(), text: format!("{scenario}{more}") }.failure(1);
+    assert_eq!(failure(""), None);
+    let without_record = failure("format 1 n2").unwrap();
+    assert!(without_record.contains("vm runs on n1 and n2 at once"), "{without_record}");
+}
+
 #[test]
 fn a_defect_that_passes_or_fails_otherwise_is_reported() {
     let result = |rule: &str| {
