@@ -390,6 +390,11 @@ impl Controller {
     pub(super) fn connection_fenced(&mut self, now: Duration, name: &str) {
         self.abandon_remote_operations(now, name);
         self.connection_lost(now, name);
+        self.record_loss(now, name);
+    }
+
+    /// Records the failure of a broken connection, unless the status has one, or a start or a takeover is under way.
+    pub(super) fn record_loss(&mut self, now: Duration, name: &str) {
         let idle = self.connections.get_mut(name).filter(|it| it.in_flight.is_none() && !it.expected);
         if idle.is_some_and(|it| std::mem::take(&mut it.counts_as_up)) {
             self.fail_resource(now, name, None, None, "Lost connection to remote executor");

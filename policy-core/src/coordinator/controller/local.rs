@@ -93,6 +93,11 @@ impl Controller {
                 self.delete_entry(operation.remote.as_deref(), &action.element.key, None);
                 return self.reply(&operation, Report::default());
             }
+            if let ("demote", Some(remote)) = (operation.task.as_str(), &operation.remote) {
+                // Other failures lead to a stop, or to a restart of the connection. After this one, both would wait for
+                // the next demotion, and that would fail too.
+                self.record_loss(now, remote);
+            }
             let report = self.failed_now(now, 1, op_status::NOT_CONNECTED, reason);
             return self.synthesize(&operation, report);
         }
