@@ -12,6 +12,7 @@ use crate::scheduler::model::{
     ActionFlags, ActionIx, ActionKey, EntryIx, Model, Needs, NodeFlags, NodeIx, QuorumPolicy, ResourceFlags,
     ResourceIx, Task, sym,
 };
+use crate::scheduler::status::has_lost_migration_target;
 use crate::scheduler::survivors;
 use cib_core::rules::is_true;
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,11 +42,15 @@ pub struct Safeguards {
     pub(super) pending: Vec<String>,
 }
 
-/// The resources whose probe has failed, if the lack of quorum allows only the recovery of active resources.
-fn with_failed_probes(m: &Model) -> BTreeSet<ResourceIx> {
-    let only_recovers = !m.quorate && matches!(m.options.no_quorum_policy, QuorumPolicy::Freeze | QuorumPolicy::Demote);
+/// The resources that only count as active here, and why, if the lack of quorum allows only the recovery of active ones.
+fn uncertain_without_quorum(m: &Model) -> BTreeMap<ResourceIx, &'static str> {
+    if m.quorate || !matches!(m.options.no_quorum_policy, QuorumPolicy::Freeze | QuorumPolicy::Demote) {
+        return BTreeMap::new();
+    }
     let is_probe = |entry: EntryIx| m[entry].task == Some(Task::Monitor) && m[entry].interval_ms == 0;
-    m.failed.iter().filter(|failed| only_recovers && is_probe(failed.entry)).map(|failed| failed.resource).collect()
+    let probed = m.failed.iter().filter(|failed| is_probe(failed.entry)).map(|it| (it.resource, "a probe has failed"));
+    let migrated = (0..m.resources.len()).map(ResourceIx::new).filter(|&r| has_lost_migration_target(m, r));
+    migrated.map(|r| (r, "the target of its migration is lost")).chain(probed).collect()
 }
 
 impl Model {
@@ -58,7 +63,7 @@ impl Model {
     pub(super) fn decide_with_safeguards(&mut self, makes_all_revisions: bool) -> (CompactGraph, Safeguards) {
         let mut graph = self.decide_compact();
         let unprobed = Unprobed::of(self, &graph);
-        let uncertain = with_failed_probes(self);
+        let uncertain = uncertain_without_quorum(self);
         let mut safeguards = Safeguards { makes_all_revisions, ..Safeguards::default() };
         for step in &graph.steps {
             let a = action_of(step);
@@ -267,11 +272,12 @@ impl Safeguards {
         }
     }
 
-    /// Blocks the recovery of a resource that may never have run in this partition, and may run in the one with quorum.
-    fn require_quorum(&mut self, m: &Model, a: ActionIx, uncertain: &BTreeSet<ResourceIx>) {
-        if m[a].needs != Needs::Nothing && m[a].resource.is_some_and(|r| uncertain.contains(&r)) {
-            let reason = "a probe has failed, and there is no quorum".to_owned();
-            self.blocked.insert(a, reason);
+    /// Blocks the recovery of a resource that may not be running in this partition, but in the one with quorum.
+    fn require_quorum(&mut self, m: &Model, a: ActionIx, uncertain: &BTreeMap<ResourceIx, &str>) {
+        if m[a].needs != Needs::Nothing
+            && let Some(cause) = m[a].resource.and_then(|r| uncertain.get(&r))
+        {
+            self.blocked.insert(a, format!("{cause}, and there is no quorum"));
         }
     }
 

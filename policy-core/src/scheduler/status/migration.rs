@@ -94,6 +94,19 @@ fn has_newer_change(m: &Model, histories: &[HistoryIx], entry: EntryIx) -> bool 
     })
 }
 
+/// Whether the last change of a resource on a node where it counts as active is a migration to a node that is lost.
+pub(in crate::scheduler) fn has_lost_migration_target(m: &Model, r: ResourceIx) -> bool {
+    let is_lost = |target: Symbol| m.node(m.text(target)).is_none_or(|node| !m[node].online() || m[node].unclean());
+    m[r].active.iter().any(|&source| {
+        let histories = m.histories_of(m[source].name, m.history_name(r));
+        histories.iter().flat_map(|&h| m[h].entries()).any(|e| {
+            m[e].task == Some(Task::MigrateTo)
+                && m[e].migrate_target.is_some_and(is_lost)
+                && !has_newer_change(m, histories, e)
+        })
+    })
+}
+
 fn not_running_after(m: &Model, case: &Case, node: Symbol, entry: EntryIx) -> bool {
     let wanted = Wanted { rc: Some(7), ..Wanted::default() };
     let probe = one(m, case, Task::Monitor, node, wanted);

@@ -26,6 +26,7 @@ pub use history::{active_range, start_and_stop};
 pub(crate) use remote::{DOWN_SINCE, awaits_maintenance, is_unseen};
 
 use crate::scheduler::model::{Document, Element, EntryIx, HistoryIx, Model, NodeIx, ResourceIx, Symbol};
+pub(super) use migration::has_lost_migration_target;
 use std::ops::Range;
 
 /// One `node_state`.
