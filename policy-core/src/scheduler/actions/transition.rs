@@ -7,6 +7,7 @@ use crate::scheduler::model::{
     ActionFlags, ActionKey, Kinds, Level, Model, MultipleActive, NodeIx, ResourceFlags, ResourceIx, Role, Task,
 };
 use crate::scheduler::planner::{self, Revision};
+use crate::scheduler::status::may_not_be_running;
 
 /// Actions of all resources, in resource order `[AC-10]` `[CL-9]`.
 pub fn resources(m: &mut Model) {
@@ -147,15 +148,18 @@ fn plan(m: &mut Model, r: ResourceIx) -> Plan {
 
 /// Handles a resource that is active more than once. Returns whether that alone requires a stop `[AC-10.4]`.
 fn stops_multiple(m: &mut Model, r: ResourceIx, count: usize) -> bool {
-    let (text, stops) = match m[r].multiple_active {
+    let keeps_doubtful_copy = m.strict.enabled && m[r].assigned_node().is_some_and(|it| may_not_be_running(m, r, it));
+    let policy = match m[r].multiple_active {
+        MultipleActive::StopUnexpected if keeps_doubtful_copy => MultipleActive::StopStart,
+        configured => configured,
+    };
+    let (text, stops) = match policy {
         MultipleActive::StopStart => ("attempting recovery", true),
         MultipleActive::StopOnly => ("shutting it down", false),
         MultipleActive::Block => ("leaving it alone", false),
         MultipleActive::StopUnexpected => ("stopping unexpected instances", true),
     };
-    if m[r].multiple_active == MultipleActive::StopUnexpected {
-        m[r].flags.insert(ResourceFlags::STOP_UNEXPECTED);
-    }
+    m[r].flags.set(ResourceFlags::STOP_UNEXPECTED, policy == MultipleActive::StopUnexpected);
     let class = m[r].class.map_or("Untyped", |class| m.text(class)).to_owned();
     let text = format!("{class} resource {} might be active on {count} nodes ({text})", m.id(r));
     m.tell(Level::Error, text);

@@ -94,17 +94,26 @@ fn has_newer_change(m: &Model, histories: &[HistoryIx], entry: EntryIx) -> bool 
     })
 }
 
-/// Whether the last change of a resource on a node where it counts as active is a migration to a node that is lost.
-pub(in crate::scheduler) fn has_lost_migration_target(m: &Model, r: ResourceIx) -> bool {
-    let is_lost = |target: Symbol| m.node(m.text(target)).is_none_or(|node| !m[node].online() || m[node].unclean());
-    m[r].active.iter().any(|&source| {
+/// The targets of the migrations that are the last change of a resource on a node where it counts as active.
+fn open_migration_targets(m: &Model, r: ResourceIx) -> impl Iterator<Item = Symbol> {
+    m[r].active.iter().flat_map(move |&source| {
         let histories = m.histories_of(m[source].name, m.history_name(r));
-        histories.iter().flat_map(|&h| m[h].entries()).any(|e| {
-            m[e].task == Some(Task::MigrateTo)
-                && m[e].migrate_target.is_some_and(is_lost)
-                && !has_newer_change(m, histories, e)
-        })
+        let is_open = move |&e: &EntryIx| m[e].task == Some(Task::MigrateTo) && !has_newer_change(m, histories, e);
+        histories.iter().flat_map(|&h| m[h].entries()).filter(is_open).filter_map(|e| m[e].migrate_target)
     })
+}
+
+/// Whether a resource may have migrated to a node that is lost.
+pub(in crate::scheduler) fn has_lost_migration_target(m: &Model, r: ResourceIx) -> bool {
+    open_migration_targets(m, r).any(|it| m.node(m.text(it)).is_none_or(|node| !m[node].online() || m[node].unclean()))
+}
+
+/// Whether a resource that counts as active on a node may not be running there: a migration of it is unfinished, or an
+/// operation has failed there since its last start.
+pub(in crate::scheduler) fn may_not_be_running(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
+    let histories = m.histories_of(m[node].name, m.history_name(r));
+    let mut failures = m.failed.iter().filter(|it| it.resource == r && it.node == node);
+    open_migration_targets(m, r).next().is_some() || failures.any(|it| !has_newer_change(m, histories, it.entry))
 }
 
 fn not_running_after(m: &Model, case: &Case, node: Symbol, entry: EntryIx) -> bool {

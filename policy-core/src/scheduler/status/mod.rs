@@ -23,7 +23,7 @@ pub(crate) use failcount::has_fail_counts;
 pub use failcount::{FailCounts, blocked_by_failure, fail_count};
 pub use history::{active_range, start_and_stop};
 
-pub(super) use migration::has_lost_migration_target;
+pub(super) use migration::{has_lost_migration_target, may_not_be_running};
 pub(crate) use remote::{DOWN_SINCE, awaits_maintenance, is_unseen};
 
 use crate::scheduler::model::{Document, Element, EntryIx, HistoryIx, Model, NodeIx, ResourceIx, Symbol};
