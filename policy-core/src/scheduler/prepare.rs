@@ -3,7 +3,7 @@
 //! A running coordinator, `crm_simulate` and the status displays all use this, so that they agree.
 
 use crate::Options;
-use crate::scheduler::model::{Document, Model, QuorumPolicy, ResourceFlags};
+use crate::scheduler::model::{Document, Model, ResourceFlags};
 use cib_core::cib::pairs;
 use cib_core::rules::parse_boolean;
 use cib_core::schema::{self, Invalid, UpgradeError};
@@ -116,22 +116,28 @@ pub fn prepare_for(mut stored: Document, request: &ScheduleRequest, now: i64) ->
 }
 
 /// Keeps a partition without quorum from moving resources to nodes that have joined it since it lost quorum, as
-/// `no-quorum-policy=freeze` would allow. The partition with quorum may take such a node to be down, and recover the
-/// resources without fencing it. So `newcomers` are put in standby in the prepared document, unless they run resources
-/// that require fencing.
+/// `no-quorum-policy=freeze` and `demote` would allow. The partition with quorum may take such a node to be down, and
+/// recover the resources without fencing it. So `newcomers` are put in standby in the prepared document. Those on which
+/// resources that require fencing count as active are marked instead, and [`Safeguards`](super::Safeguards) let no other
+/// resource move to them.
 pub fn exclude_newcomers(prepared: &mut Document, newcomers: &[u32], options: &Options) {
     if newcomers.is_empty() {
         return;
     }
     let Ok(m) = Model::read(prepared, options) else { return };
-    if m.quorate || !m.options.fencing_enabled || m.options.no_quorum_policy != QuorumPolicy::Freeze {
+    if !m.options.fencing_enabled || !m.only_recovers() {
         return;
     }
+    let mut busy = Vec::new();
     for id in newcomers.iter().map(u32::to_string) {
-        if m.node_by_id(&id).is_some_and(|n| !m[n].active.iter().any(|&r| m[r].is(ResourceFlags::NEEDS_FENCING))) {
+        let Some(node) = m.node_by_id(&id) else { continue };
+        if m[node].active.iter().any(|&r| m[r].is(ResourceFlags::NEEDS_FENCING)) {
+            busy.push(id);
+        } else {
             add_transient(prepared, &id, "standby", "true");
         }
     }
+    super::strict::mark_newcomers(prepared, &busy);
 }
 
 /// Sets a transient attribute of a node, unless it is already set to something other than false.

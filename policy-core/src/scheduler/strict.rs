@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const ENABLED: &str = "strict-planning";
 const WITHOUT_MIGRATION: &str = "strict-planning-without-migration";
 const FENCING: &str = "strict-planning-fencing";
+const NEWCOMERS: &str = "strict-planning-newcomers";
 const NOT_STARTING: &str = "strict-planning-not-starting";
 
 /// What the planner asks of the passes, and what they record for it.
@@ -23,6 +24,8 @@ pub(crate) struct Strict {
     pub(crate) enabled: bool,
     /// Nodes that are fenced if they are offline.
     pub(super) fencing: BTreeSet<String>,
+    /// The ids of the nodes to which nothing may move, because they have joined a partition without quorum.
+    pub(super) newcomers: BTreeSet<String>,
     pub(super) revisions: Revisions,
     /// The placements to keep, where they exist and are allowed.
     pub(super) pins: Placements,
@@ -69,6 +72,7 @@ impl Strict {
             without_migration: ids(WITHOUT_MIGRATION),
             not_starting: ids(NOT_STARTING),
             fencing: ids(FENCING),
+            newcomers: ids(NEWCOMERS),
             ..Strict::default()
         }
     }
@@ -94,6 +98,13 @@ fn set_option(input: &mut Document, name: &str, value: &str) {
 pub fn require_fencing(input: &mut Document, nodes: &[String]) {
     if !nodes.is_empty() {
         set_option(input, FENCING, &nodes.join(" "));
+    }
+}
+
+/// See [`exclude_newcomers`](super::exclude_newcomers).
+pub(super) fn mark_newcomers(input: &mut Document, ids: &[String]) {
+    if !ids.is_empty() {
+        set_option(input, NEWCOMERS, &ids.join(" "));
     }
 }
 

@@ -44,7 +44,7 @@ pub struct Safeguards {
 
 /// The resources that only count as active here, and why, if the lack of quorum allows only the recovery of active ones.
 fn uncertain_without_quorum(m: &Model) -> BTreeMap<ResourceIx, &'static str> {
-    if m.quorate || !matches!(m.options.no_quorum_policy, QuorumPolicy::Freeze | QuorumPolicy::Demote) {
+    if !m.only_recovers() {
         return BTreeMap::new();
     }
     let is_probe = |entry: EntryIx| m[entry].task == Some(Task::Monitor) && m[entry].interval_ms == 0;
@@ -54,6 +54,11 @@ fn uncertain_without_quorum(m: &Model) -> BTreeMap<ResourceIx, &'static str> {
 }
 
 impl Model {
+    /// Whether quorum is missing, and its policy still lets active resources be restarted and moved.
+    pub(in crate::scheduler) fn only_recovers(&self) -> bool {
+        !self.quorate && matches!(self.options.no_quorum_policy, QuorumPolicy::Freeze | QuorumPolicy::Demote)
+    }
+
     /// Like [`Model::decide_compact`], with the orderings and safeguards that the execution of the graph needs. This is
     /// one step of [`plan_transition`](crate::plan_transition), which new programs should call instead.
     pub fn decide_for_execution(&mut self) -> (CompactGraph, Safeguards) {
@@ -87,6 +92,7 @@ impl Model {
                 safeguards.require_start(self, a, step.action.interval_ms());
                 safeguards.skip_failed_demotion(self, a);
                 safeguards.require_quorum(self, a, &uncertain);
+                safeguards.avoid_newcomers(self, a);
                 safeguards.wait_for_unprobed(self, a, &unprobed);
             }
         }
@@ -278,6 +284,17 @@ impl Safeguards {
             && let Some(cause) = m[a].resource.and_then(|r| uncertain.get(&r))
         {
             self.blocked.insert(a, format!("{cause}, and there is no quorum"));
+        }
+    }
+
+    /// Keeps a resource from moving to a node that the partition with quorum may not fence.
+    fn avoid_newcomers(&mut self, m: &Model, a: ActionIx) {
+        let Some(r) = m[a].resource.filter(|_| matches!(m[a].task, Task::Start | Task::MigrateTo)) else { return };
+        let is_newcomer = |node: &NodeIx| m.strict.newcomers.contains(m.text(m[*node].id));
+        let Some(node) = m[r].assigned_node().filter(is_newcomer) else { return };
+        if m[r].flags.any(ResourceFlags::NEEDS_QUORUM | ResourceFlags::NEEDS_FENCING) && !m[r].active.contains(&node) {
+            let reason = format!("{} has joined since quorum was lost", m.node_name(node));
+            self.revise(Revision::Ban(r, Level::Active, node), a, reason);
         }
     }
 
