@@ -1,7 +1,7 @@
 //! Orderings between the actions on remote and guest nodes and their connections `[AC-14]`.
 
 use super::create::first;
-use super::fence::{launcher, mark_for_fencing};
+use super::fence::{can_be_fenced, launcher, mark_for_fencing};
 use super::probe::is_probed_at_once;
 use crate::scheduler::model::{
     ActionIx, ActionKey, Kinds, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role, Task, sym,
@@ -201,7 +201,9 @@ fn order_on_guest(m: &mut Model, a: ActionIx, task: Task, node: NodeIx, connecti
         Task::Stop | Task::Demote => {
             // A launcher whose probe has failed on another node counts as failed, too, but its guest is not fenced.
             let is_fenced = m[node].flags.any(NodeFlags::REMOTE_RESET | NodeFlags::UNCLEAN);
-            if !failed || (m.strict.enabled && !is_fenced) {
+            // One that is lost with its host is fenced although its launcher has not failed, and that implies the action.
+            let is_implied = m.strict.enabled && m[node].is(NodeFlags::REMOTE_RESET) && can_be_fenced(m, node);
+            if !is_implied && (!failed || (m.strict.enabled && !is_fenced)) {
                 before_stop(m, a, connection, Kinds::NONE);
             }
         }
