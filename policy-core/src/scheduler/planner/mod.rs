@@ -19,6 +19,7 @@ mod orderings;
 mod prerequisites;
 mod presence;
 mod probes;
+mod quorum;
 mod renames;
 pub(crate) mod reprobes;
 mod revisions;

@@ -3,16 +3,15 @@
 use super::guests::probed;
 use super::migrations::Pool;
 use super::presence::{Level, action_of, is_connected, is_planned, planned, presences};
+use super::quorum::uncertain_without_quorum;
 use super::revisions::{Revision, Revisions};
 use super::unprobed::{Unprobed, launcher_probes};
 use super::{correct_orderings, deadlocks};
 use crate::scheduler::actions::{first, is_unfenced};
 use crate::scheduler::graph::{Action, CompactGraph, ElementKind};
 use crate::scheduler::model::{
-    ActionFlags, ActionIx, ActionKey, EntryIx, Model, Needs, NodeFlags, NodeIx, QuorumPolicy, ResourceFlags,
-    ResourceIx, Task, sym,
+    ActionFlags, ActionIx, ActionKey, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Task, sym,
 };
-use crate::scheduler::status::has_lost_migration_target;
 use crate::scheduler::survivors;
 use cib_core::rules::is_true;
 use std::collections::{BTreeMap, BTreeSet};
@@ -42,23 +41,7 @@ pub struct Safeguards {
     pub(super) pending: Vec<String>,
 }
 
-/// The resources that only count as active here, and why, if the lack of quorum allows only the recovery of active ones.
-fn uncertain_without_quorum(m: &Model) -> BTreeMap<ResourceIx, &'static str> {
-    if !m.only_recovers() {
-        return BTreeMap::new();
-    }
-    let is_probe = |entry: EntryIx| m[entry].task == Some(Task::Monitor) && m[entry].interval_ms == 0;
-    let probed = m.failed.iter().filter(|failed| is_probe(failed.entry)).map(|it| (it.resource, "a probe has failed"));
-    let migrated = (0..m.resources.len()).map(ResourceIx::new).filter(|&r| has_lost_migration_target(m, r));
-    migrated.map(|r| (r, "the target of its migration is lost")).chain(probed).collect()
-}
-
 impl Model {
-    /// Whether quorum is missing, and its policy still lets active resources be restarted and moved.
-    pub(in crate::scheduler) fn only_recovers(&self) -> bool {
-        !self.quorate && matches!(self.options.no_quorum_policy, QuorumPolicy::Freeze | QuorumPolicy::Demote)
-    }
-
     /// Like [`Model::decide_compact`], with the orderings and safeguards that the execution of the graph needs. This is
     /// one step of [`plan_transition`](crate::plan_transition), which new programs should call instead.
     pub fn decide_for_execution(&mut self) -> (CompactGraph, Safeguards) {
@@ -92,7 +75,7 @@ impl Model {
                 safeguards.require_start(self, a, step.action.interval_ms());
                 safeguards.skip_failed_demotion(self, a);
                 safeguards.require_quorum(self, a, &uncertain);
-                safeguards.avoid_newcomers(self, a);
+                safeguards.start_on_known_members(self, a);
                 safeguards.wait_for_unprobed(self, a, &unprobed);
             }
         }
@@ -275,26 +258,6 @@ impl Safeguards {
         let mut active = host.iter().flat_map(|&host| &m[host].active);
         if let Some(&r) = active.find(|&&r| !m[r].flags.any(ResourceFlags::MANAGED | ResourceFlags::REMOVED)) {
             self.blocked.insert(a, format!("{} is unmanaged, and runs on its host", m.id(r)));
-        }
-    }
-
-    /// Blocks the recovery of a resource that may not be running in this partition, but in the one with quorum.
-    fn require_quorum(&mut self, m: &Model, a: ActionIx, uncertain: &BTreeMap<ResourceIx, &str>) {
-        if m[a].needs != Needs::Nothing
-            && let Some(cause) = m[a].resource.and_then(|r| uncertain.get(&r))
-        {
-            self.blocked.insert(a, format!("{cause}, and there is no quorum"));
-        }
-    }
-
-    /// Keeps a resource from moving to a node that the partition with quorum may not fence.
-    fn avoid_newcomers(&mut self, m: &Model, a: ActionIx) {
-        let Some(r) = m[a].resource.filter(|_| matches!(m[a].task, Task::Start | Task::MigrateTo)) else { return };
-        let is_newcomer = |node: &NodeIx| m.strict.newcomers.contains(m.text(m[*node].id));
-        let Some(node) = m[r].assigned_node().filter(is_newcomer) else { return };
-        if m[r].flags.any(ResourceFlags::NEEDS_QUORUM | ResourceFlags::NEEDS_FENCING) && !m[r].active.contains(&node) {
-            let reason = format!("{} has joined since quorum was lost", m.node_name(node));
-            self.revise(Revision::Ban(r, Level::Active, node), a, reason);
         }
     }
 
