@@ -80,7 +80,7 @@ pub enum Refusal {
     /// The target of a migration is not a member.
     TargetAbsent(Name),
     /// Quorum has ended or is about to, and the watchdog would reset a machine that runs a resource. Or the others
-    /// would count on that reset in vain.
+    /// would count on that reset in vain. Or it has ended, and the machine is a remote host.
     QuorumEnds,
 }
 

@@ -287,7 +287,12 @@ impl Record {
 
     /// Whether the other members would have to fence this node if it went now.
     pub fn is_listed(&self) -> bool {
-        self.table.in_sync.get(&self.me) == Some(&true)
+        self.lists(&self.me)
+    }
+
+    /// The same for any member. It is certain only while the record [is settled](Record::is_settled).
+    pub fn lists(&self, node: &Name) -> bool {
+        self.table.in_sync.get(node) == Some(&true)
     }
 
     /// Whether the replicas of the current view are merged.

@@ -3,7 +3,7 @@
 //! A running coordinator, `crm_simulate` and the status displays all use this, so that they agree.
 
 use crate::Options;
-use crate::scheduler::model::{Document, Model, ResourceFlags};
+use crate::scheduler::model::{Document, Model};
 use cib_core::cib::pairs;
 use cib_core::rules::parse_boolean;
 use cib_core::schema::{self, Invalid, UpgradeError};
@@ -118,8 +118,8 @@ pub fn prepare_for(mut stored: Document, request: &ScheduleRequest, now: i64) ->
 /// Keeps a partition without quorum from moving resources to nodes that have joined it since it lost quorum, as
 /// `no-quorum-policy=freeze` and `demote` would allow. The partition with quorum may take such a node to be down, and
 /// recover the resources without fencing it. So `newcomers` are put in standby in the prepared document. Those on which
-/// resources that require fencing count as active are marked instead, and [`Safeguards`](super::Safeguards) let no other
-/// resource move to them.
+/// resources count as active are marked instead, and [`Safeguards`](super::Safeguards) let no other resource that
+/// requires fencing move to them.
 pub fn exclude_newcomers(prepared: &mut Document, newcomers: &[u32], options: &Options) {
     if newcomers.is_empty() {
         return;
@@ -131,10 +131,10 @@ pub fn exclude_newcomers(prepared: &mut Document, newcomers: &[u32], options: &O
     let mut busy = Vec::new();
     for id in newcomers.iter().map(u32::to_string) {
         let Some(node) = m.node_by_id(&id) else { continue };
-        if m[node].active.iter().any(|&r| m[r].is(ResourceFlags::NEEDS_FENCING)) {
-            busy.push(id);
-        } else {
+        if m[node].active.is_empty() {
             add_transient(prepared, &id, "standby", "true");
+        } else {
+            busy.push(id);
         }
     }
     super::strict::mark_newcomers(prepared, &busy);

@@ -24,7 +24,7 @@ pub(crate) struct Strict {
     pub(crate) enabled: bool,
     /// Nodes that are fenced if they are offline.
     pub(super) fencing: BTreeSet<String>,
-    /// The ids of the nodes to which nothing may move, because they have joined a partition without quorum.
+    /// The ids of the nodes to which nothing may move, because a partition with quorum may not fence them.
     pub(super) newcomers: BTreeSet<String>,
     pub(super) revisions: Revisions,
     /// The placements to keep, where they exist and are allowed.

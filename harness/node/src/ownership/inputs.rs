@@ -9,6 +9,7 @@ use crate::wire::ownership::{Content, Message};
 use agents::fencer::{self, A_HUMAN, Fencer, OperationState};
 use cib_core::xml::Document;
 use harness_ownership::{Name, View};
+use policy_core::PlanContext;
 use policy_core::coordinator::controller::{NodeId, State};
 
 impl Ownership {
@@ -172,12 +173,14 @@ impl Ownership {
         true
     }
 
-    /// The nodes that the next plan has to fence, whatever its input says. That input is corrected, too.
-    pub(crate) fn prepare_plan(&mut self, cx: &Context<'_>, cib: &mut Document) -> Vec<String> {
+    /// The nodes that the next plan has to fence or avoid, whatever its input says. That input is corrected, too.
+    pub(crate) fn prepare_plan(&mut self, cx: &Context<'_>, cib: &mut Document) -> PlanContext {
         self.doubt_migration_targets(cx, cib);
         let mut names = self.required_fencing(cx, cib);
         names.extend(self.left_without_result(cx).into_iter().chain(self.targets_since_fencing(cx)));
-        names
+        let mut context = PlanContext::default();
+        (context.required_fencing, context.newcomers) = (names, self.newcomers(cx));
+        context
     }
 
     /// Makes this node an in-sync replica as soon as a coordinator expects it to be up, and would fence it if it is

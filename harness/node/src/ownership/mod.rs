@@ -198,6 +198,16 @@ impl Ownership {
         self.record.is_settled()
     }
 
+    /// The members of a partition without quorum whose fencing another partition may not wait for: those that have
+    /// joined since, and all that are not known to be in-sync replicas ([OW-5.1]).
+    pub(crate) fn newcomers(&self, cx: &Context<'_>) -> Vec<NodeId> {
+        let mut ids: BTreeSet<NodeId> = cx.controller.joined_without_quorum().collect();
+        if self.is_shared() && !cx.may_act() {
+            ids.extend(cx.group().iter().filter(|&&id| !(self.record.is_settled() && self.record.lists(&member(id)))));
+        }
+        ids.into_iter().collect()
+    }
+
     /// Whether an absent member is known to grant no claim, because it has finished its shutdown or was fenced.
     pub(crate) fn has_left(&self, id: NodeId) -> bool {
         let name = member(id);

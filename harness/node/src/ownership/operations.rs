@@ -2,7 +2,7 @@
 
 use super::histories::is_other_service;
 use super::limits::primitive;
-use super::{Output, Ownership, Support, machine, machine_named, member_id, name_of_machine};
+use super::{Output, Ownership, machine, machine_named, member_id, name_of_machine};
 use crate::cib::has_history;
 use crate::connections::Connections;
 use crate::context::Context;
@@ -50,9 +50,32 @@ impl Ownership {
     }
 
     fn limit(&mut self, cx: &Context<'_>, resource: &str, role: Role) -> Option<Limit> {
-        let is_off = matches!(self.support, Support::NotAll) || cx.is_beside_pacemaker();
-        let has_quorum = cx.is_quorate();
-        (!is_off && !self.is_disabled).then(|| self.limits(cx).of_role(resource, role, has_quorum))?
+        self.is_on(cx).then(|| self.limits(cx).of_role(resource, role, cx.is_quorate()))?
+    }
+
+    fn is_on(&self, cx: &Context<'_>) -> bool {
+        self.is_shared() && !cx.is_beside_pacemaker() && !self.is_disabled
+    }
+
+    /// Whether an operation needs a claim on a remote host, and quorum has ended since it was planned. The partition
+    /// with quorum would neither know that claim, nor wait for the fencing of the host ([OW-6]).
+    fn lacks_quorum_for_host(&mut self, cx: &Context<'_>, operation: &controller::Operation) -> bool {
+        if cx.may_act() || !self.is_on(cx) {
+            return false;
+        }
+        let place = machine(cx.config.id, operation.remote.as_deref());
+        let (role, place) = match operation.task.as_str() {
+            "start" => (Role::Started, place),
+            "promote" => (Role::Promoted, place),
+            "migrate_to" => (Role::Started, machine_named(cx, operation.meta("migrate_target").unwrap_or_default())),
+            _ => return false,
+        };
+        let launcher = self.with_launcher(cx, &place);
+        let mut machines = Vec::from_iter(launcher.iter().flat_map(|it| self.record.owners(&it.0)).cloned());
+        machines.push(place);
+        let limits = self.limits(cx);
+        limits.of_role(&operation.resource, role, true).is_some()
+            && machines.iter().any(|it| limits.remotes.get(it) == Some(&None))
     }
 
     /// Runs an operation that the record has allowed, unless the inventories speak against it.
@@ -65,7 +88,9 @@ impl Ownership {
         let former = self.claims_under_former_ids(cx, &operation);
         if !former.is_empty() {
             self.cancel_operation(cx, operation, Refusal::Owned(former));
-        } else if operation.task == "start" && operation.remote.is_none() && !may_activate() {
+        } else if self.lacks_quorum_for_host(cx, &operation)
+            || (operation.task == "start" && operation.remote.is_none() && !may_activate())
+        {
             self.cancel_operation(cx, operation, Refusal::QuorumEnds);
         } else {
             self.outbox.push(Output::Execute(operation));

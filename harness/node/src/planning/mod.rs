@@ -273,17 +273,14 @@ fn strands_members(cx: &Context<'_>, watchdog: &Watchdog, request: &ScheduleRequ
         && watchdog.present_quorum(cx).is_some_and(|quorum| quorum.ends_without(&leaving))
 }
 
-/// The run of the scheduler for a request, on an input in which these nodes have to be fenced.
+/// The run of the scheduler for a request. `context` has what the ownership record knows.
 pub(crate) fn task(
     cx: &Context<'_>,
     watchdog: &Watchdog,
     request: ScheduleRequest,
     stored: Document,
-    required_fencing: Vec<String>,
+    mut context: PlanContext,
 ) -> Task {
-    let mut context = PlanContext::default();
-    context.required_fencing = required_fencing;
-    context.newcomers = cx.controller.joined_without_quorum().collect();
     context.unfinished = cx.controller.unfinished_actions();
     let quorum = watchdog.quorum_for_watchdogs(cx).filter(|_| !request.leaving.is_empty());
     Task::Schedule { request: Box::new(request), stored, context, options: cx.scheduling(), quorum }

@@ -41,8 +41,8 @@ impl Services {
     pub(super) fn schedule(&mut self, now: Duration, request: ScheduleRequest) {
         let Some(request) = self.with_planning(now, |it, cx, watchdog| it.admit(cx, watchdog, request)) else { return };
         let mut input = self.with_planning(now, |it, cx, _| it.input(cx));
-        let required_fencing = self.with_ownership(now, |it, cx, _| it.prepare_plan(cx, &mut input));
-        self.offload(now, planning::task(&self.context(now), &self.watchdog, request, input, required_fencing));
+        let context = self.with_ownership(now, |it, cx, _| it.prepare_plan(cx, &mut input));
+        self.offload(now, planning::task(&self.context(now), &self.watchdog, request, input, context));
     }
 
     /// From now on the driver does long computations, which it gets from [`Services::poll`].
@@ -101,7 +101,7 @@ impl Services {
     /// The data that [`Services::wanted`] needs, to compute it elsewhere.
     pub fn snapshot(&self, now: Duration) -> Snapshot {
         let request = self.controller.schedule_request();
-        let newcomers = self.controller.joined_without_quorum().collect();
+        let newcomers = self.ownership.newcomers(&self.context(now));
         Snapshot { stored: self.replica.snapshot(), request, newcomers, options: self.context(now).scheduling() }
     }
 

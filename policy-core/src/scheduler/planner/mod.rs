@@ -54,7 +54,8 @@ const MAX_ATTEMPTS: usize = 64;
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct PlanContext {
-    /// The ids of the nodes that have joined this partition since it lost quorum. See [`exclude_newcomers`].
+    /// The ids of the nodes that a partition with quorum may take to be down, such as those that have joined this one
+    /// since it lost quorum. See [`exclude_newcomers`].
     pub newcomers: Vec<u32>,
     /// The names of nodes to fence if they are offline, although the status shows them as cleanly down ([OW-8]).
     pub required_fencing: Vec<String>,

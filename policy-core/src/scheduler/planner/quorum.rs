@@ -63,7 +63,7 @@ impl Safeguards {
         let cause = if m[machine].is_remote() {
             "is a remote host"
         } else if m.strict.newcomers.contains(m.text(m[machine].id)) && !m[r].active.contains(&node) {
-            "has only joined this partition"
+            "may count as down in another partition"
         } else {
             return;
         };
