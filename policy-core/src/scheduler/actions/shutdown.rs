@@ -115,22 +115,23 @@ fn fence_guest(m: &mut Model, node: NodeIx) {
     let fencing = fence(m, node, Fencing { operation: Some(operation), required: true, reason, priority_delay: false });
     m[fencing].flags.insert(ActionFlags::PSEUDO | ActionFlags::RUNNABLE);
     let implied = Kinds::BLOCKS | Kinds::FIRST_IMPLIES_THEN;
-    match stop {
-        Some(stop) if m[stop].pseudo() => {
-            // The launcher's stop is only implied, so the guest is certainly down only once its host is fenced.
-            if let Some(host) = m[stop].node {
-                let host = fence(m, host, Fencing { required: true, ..Fencing::default() });
-                m.relate(host, fencing, implied);
-            }
-        }
-        Some(stop) => {
+    // After an interrupted migration, the guest may run on either node.
+    let is_other =
+        |&a: &ActionIx| m.strict.enabled && m[a].task == Task::Stop && m[a].node.is_some() && Some(a) != stop;
+    let others = Vec::from_iter(m[guest].actions.iter().copied().filter(is_other));
+    for stop in stop.into_iter().chain(others) {
+        if !m[stop].pseudo() {
             m.relate(stop, fencing, implied);
+        } else if let Some(host) = m[stop].node {
+            // The launcher's stop is only implied, so the guest is certainly down only once its host is fenced.
+            let host = fence(m, host, Fencing { required: true, ..Fencing::default() });
+            m.relate(host, fencing, implied);
         }
-        None => {
-            if let Some(stop) = m[node].connection.and_then(|c| newest_stop(m, c)) {
-                m.relate(stop, fencing, Kinds::ORDERED);
-            }
-        }
+    }
+    if stop.is_none()
+        && let Some(stop) = m[node].connection.and_then(|c| newest_stop(m, c))
+    {
+        m.relate(stop, fencing, Kinds::ORDERED);
     }
     order_against_fencing(m, node, fencing);
 }
