@@ -290,7 +290,13 @@ impl Record {
         self.lists(&self.me)
     }
 
-    /// The same for any member. It is certain only while the record [is settled](Record::is_settled).
+    /// Whether a message is the report of an in-sync replica for the current view. Only that proves that other
+    /// partitions list its sender: a request to enter is also delivered if the ring has split since it was sent.
+    pub fn is_from_in_sync_replica(&self, message: &Message) -> bool {
+        matches!(&message.0, Content::Report { view, report } if *view == self.view.id && report.is_in_sync)
+    }
+
+    /// Whether this replica would wait for the fencing of a member.
     pub fn lists(&self, node: &Name) -> bool {
         self.table.in_sync.get(node) == Some(&true)
     }

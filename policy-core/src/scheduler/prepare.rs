@@ -124,7 +124,7 @@ pub fn exclude_newcomers(prepared: &mut Document, newcomers: &[u32], options: &O
     if newcomers.is_empty() {
         return;
     }
-    let Ok(m) = Model::read(prepared, options) else { return };
+    let Ok(m) = Model::read_with(prepared, options, |strict| strict.enabled = true) else { return };
     if !m.options.fencing_enabled || !m.only_recovers() {
         return;
     }

@@ -69,6 +69,7 @@ impl Ownership {
                 self.support = Support::Unknown(Vec::new());
             }
         }
+        self.reported_in_sync.clear();
         self.record.handle_view(view);
     }
 
@@ -101,7 +102,10 @@ impl Ownership {
     ) {
         match message.0 {
             Content::Record(_) if matches!(self.support, Support::NotAll) => {}
-            Content::Record(message) => self.record.handle_message(&member(from), message),
+            Content::Record(message) => {
+                self.reported_in_sync.extend(self.record.is_from_in_sync_replica(&message).then_some(from));
+                self.record.handle_message(&member(from), message);
+            }
             Content::Refused(dispute) => self.take_dispute(cx, connections, &dispute),
             Content::WithoutIntroduction(ids) => self.outbox.push(Output::FirstRelease(ids)),
         }

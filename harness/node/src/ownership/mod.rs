@@ -39,6 +39,8 @@ pub(crate) struct Ownership {
     support: Support,
     /// The members that have been in the group since the record's last view.
     stayed: BTreeSet<NodeId>,
+    /// The members that were in-sync replicas when that view began.
+    reported_in_sync: BTreeSet<NodeId>,
     /// The other members that have asked to shut down.
     leaving: BTreeSet<NodeId>,
     /// Set from a transitional configuration until the new ring is synchronised.
@@ -109,6 +111,7 @@ impl Ownership {
             record: Record::new(member(id), incarnation),
             support: Support::Unknown(Vec::new()),
             stayed: BTreeSet::new(),
+            reported_in_sync: BTreeSet::new(),
             leaving: BTreeSet::new(),
             is_ring_changing: false,
             is_taking_over: false,
@@ -203,7 +206,8 @@ impl Ownership {
     pub(crate) fn newcomers(&self, cx: &Context<'_>) -> Vec<NodeId> {
         let mut ids: BTreeSet<NodeId> = cx.controller.joined_without_quorum().collect();
         if self.is_shared() && !cx.may_act() {
-            ids.extend(cx.group().iter().filter(|&&id| !(self.record.is_settled() && self.record.lists(&member(id)))));
+            let is_in_sync = |id: &NodeId| self.reported_in_sync.contains(id) && self.record.lists(&member(*id));
+            ids.extend(cx.group().iter().filter(|id| !is_in_sync(id)));
         }
         ids.into_iter().collect()
     }
