@@ -4,7 +4,8 @@ use super::create::{create_op, find_exact};
 use super::{migrate, recurring, unfence};
 use crate::scheduler::collectives;
 use crate::scheduler::model::{
-    ActionFlags, ActionKey, Kinds, Level, Model, MultipleActive, NodeIx, ResourceFlags, ResourceIx, Role, Task,
+    ActionFlags, ActionKey, Kinds, Level, Model, MultipleActive, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role,
+    Task,
 };
 use crate::scheduler::planner::{self, Revision};
 use crate::scheduler::status::may_not_be_running;
@@ -148,9 +149,12 @@ fn plan(m: &mut Model, r: ResourceIx) -> Plan {
 
 /// Handles a resource that is active more than once. Returns whether that alone requires a stop `[AC-10.4]`.
 fn stops_multiple(m: &mut Model, r: ResourceIx, count: usize) -> bool {
-    let keeps_doubtful_copy = m.strict.enabled && m[r].assigned_node().is_some_and(|it| may_not_be_running(m, r, it));
+    // The fencing of a guest needs a stop of every copy of its launcher.
+    let mut guests = m[r].launched.iter().filter_map(|&connection| m[connection].remote_node);
+    let is_doubtful = m[r].assigned_node().is_some_and(|it| may_not_be_running(m, r, it));
+    let keeps_none = m.strict.enabled && (is_doubtful || guests.any(|it| m[it].is(NodeFlags::REMOTE_RESET)));
     let policy = match m[r].multiple_active {
-        MultipleActive::StopUnexpected if keeps_doubtful_copy => MultipleActive::StopStart,
+        MultipleActive::StopUnexpected if keeps_none => MultipleActive::StopStart,
         configured => configured,
     };
     let (text, stops) = match policy {
