@@ -50,6 +50,7 @@ impl Script {
         slow::draw(&mut draw, &mut cluster);
         rare::draw(&mut draw, &mut cluster);
         cluster.unblock();
+        cluster.power_on();
         let text = cluster.write(seed);
         let script = Script::read(&text).unwrap_or_else(|error| panic!("a drawn scenario is wrong at {error}\n{text}"));
         Script { refusals_fail: true, with_oracles: true, ..script }
@@ -140,6 +141,17 @@ impl Cluster {
         let ids = rechecked.filter_map(|line| line.split_whitespace().nth(1));
         for refresh in ids.map(|id| format!("crm resource refresh {id}")).collect::<Vec<_>>() {
             self.at(REPAIR, refresh);
+        }
+    }
+
+    /// A revoked ticket with `loss-policy=fence` fences every node that runs its resource, and that can wait until
+    /// fencing is repaired. With `stonith-action=off` no member may be left, so an operator switches them on again.
+    fn power_on(&mut self) {
+        let has = |option| self.configuration.iter().any(|line| line.contains(option));
+        if has("loss-policy=fence") && has("stonith-action=off") {
+            for member in self.members.clone() {
+                self.at(REPAIR + Duration::from_secs(120), format!("boot {member}"));
+            }
         }
     }
 
