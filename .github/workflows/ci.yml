@@ -20,7 +20,7 @@ jobs:
       matrix:
         steps: [default, msrv features crates targets fuzz]
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # The checks create network, mount and PID namespaces, and overlays in /tmp.
       options: --privileged --init --volume /tmp
     env:

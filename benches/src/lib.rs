@@ -19,3 +19,11 @@ pub mod shapes;
 
 /// A CPG client in C, which measures Corosync as `metronome bench ring` measures this engine.
 pub const PEER_CLIENT: &str = include_str!("../peers/cpg_bench.c");
+
+// Only the benchmarks use these, but a development dependency cannot be optional.
+#[cfg(feature = "fleet")]
+use harness_fleet as _;
+#[cfg(feature = "openraft")]
+use openraft as _;
+#[cfg(feature = "etcd")]
+use {h2 as _, prost as _, tokio_rustls as _};

@@ -1,6 +1,7 @@
 //! One self-signed certificate for all members of a cluster.
 
 use crate::Result;
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
@@ -19,7 +20,10 @@ pub(crate) fn generate(directory: &Path) -> Result<TlsConnector> {
     fs::write(directory.join(KEY), generated.signing_key.serialize_pem())?;
     let mut roots = RootCertStore::empty();
     roots.add(generated.cert.der().clone())?;
-    let mut config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+    let mut config = ClientConfig::builder_with_provider(provider())
+        .with_safe_default_protocol_versions()?
+        .with_root_certificates(roots)
+        .with_no_client_auth();
     config.alpn_protocols = vec![b"h2".to_vec()];
     Ok(Arc::new(config).into())
 }
@@ -28,7 +32,15 @@ pub(crate) fn generate(directory: &Path) -> Result<TlsConnector> {
 pub(crate) fn acceptor(directory: &Path) -> Result<TlsAcceptor> {
     let certificate = CertificateDer::from_pem_file(directory.join(CERTIFICATE))?;
     let key = PrivateKeyDer::from_pem_file(directory.join(KEY))?;
-    let mut config = ServerConfig::builder().with_no_client_auth().with_single_cert(vec![certificate], key)?;
+    let mut config = ServerConfig::builder_with_provider(provider())
+        .with_safe_default_protocol_versions()?
+        .with_no_client_auth()
+        .with_single_cert(vec![certificate], key)?;
     config.alpn_protocols = vec![b"h2".to_vec()];
     Ok(Arc::new(config).into())
+}
+
+#[expect(deprecated, reason = "the nodes use this provider too")]
+fn provider() -> Arc<CryptoProvider> {
+    rustls::crypto::ring::default_provider().into()
 }

@@ -128,7 +128,7 @@ impl Machine {
             last_membership: self.membership.clone(),
             snapshot_id: self.count.to_string(),
         };
-        let bytes = postcard::to_allocvec(&(self.count, &self.last)).expect("plain data");
+        let bytes = postcard::to_vec(&(self.count, &self.last)).expect("plain data");
         Snapshot { meta, snapshot: Box::new(Cursor::new(bytes)) }
     }
 }
@@ -200,7 +200,8 @@ enum Question {
 
 async fn write(stream: &mut TcpStream, value: &impl Serialize) -> io::Result<()> {
     // length and content in one packet
-    let mut frame = postcard::to_extend(value, vec![0; 4]).map_err(io::Error::other)?;
+    let mut frame = vec![0; 4];
+    postcard::to_extend(value, &mut frame).map_err(io::Error::other)?;
     let length = u32::try_from(frame.len() - 4).map_err(io::Error::other)?;
     frame[..4].copy_from_slice(&length.to_le_bytes());
     stream.write_all(&frame).await

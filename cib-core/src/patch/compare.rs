@@ -291,7 +291,7 @@ impl Skipped {
         let mut at = i + 1;
         while at <= self.len {
             self.tree[at] += 1;
-            at += at & at.wrapping_neg();
+            at += at.isolate_lowest_one();
         }
     }
 

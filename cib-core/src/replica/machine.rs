@@ -620,7 +620,7 @@ impl Replica {
 
     /// Without `quorum_for_configuration`, and beside Pacemaker, only versions count.
     fn history(&self) -> Option<&History> {
-        Some(&self.history).filter(|_| self.config.quorum_for_configuration && !self.is_beside_pacemaker())
+        (self.config.quorum_for_configuration && !self.is_beside_pacemaker()).then_some(&self.history)
     }
 
     fn set_term(&mut self, term: Term) {

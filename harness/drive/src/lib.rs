@@ -24,13 +24,14 @@
 #[path = "../behaviour/rustdoc.rs"]
 pub mod behaviour;
 
-cfg_if::cfg_if! {
-    if #[cfg(not(any(target_os = "linux", target_os = "android", all(target_os = "macos", not(feature = "node")))))] {
+cfg_select! {
+    not(any(target_os = "linux", target_os = "android", all(target_os = "macos", not(feature = "node")))) => {
         compile_error!(
             "real nodes need Linux: the program `metronome`, the feature `drive` of `harness`, and `placement`. \
              The crate `harness-fleet` needs Linux or macOS. See \"Platforms\" in Metronome's README."
         );
-    } else {
+    }
+    _ => {
         mod member;
         mod net;
         mod os;
@@ -46,8 +47,8 @@ cfg_if::cfg_if! {
     }
 }
 
-cfg_if::cfg_if! {
-    if #[cfg(all(feature = "node", any(target_os = "linux", target_os = "android")))] {
+cfg_select! {
+    all(feature = "node", any(target_os = "linux", target_os = "android")) => {
         #[doc(hidden)]
         pub mod certificates;
         pub mod cluster;
@@ -73,4 +74,5 @@ cfg_if::cfg_if! {
             os::{calendar, names, notify, priority, users},
         };
     }
+    _ => {}
 }

@@ -60,10 +60,9 @@ pub(crate) struct Rules {
 
 impl Rules {
     pub(crate) fn has(self, _rule: Rule) -> bool {
-        #[cfg(test)]
-        if self.without == Some(_rule) {
-            return false;
+        cfg_select! {
+            test => self.without != Some(_rule),
+            _ => true,
         }
-        true
     }
 }

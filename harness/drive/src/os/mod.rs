@@ -3,8 +3,8 @@
 pub mod locked;
 pub mod threads;
 
-cfg_if::cfg_if! {
-    if #[cfg(feature = "node")] {
+cfg_select! {
+    feature = "node" => {
         pub mod calendar;
         pub(crate) mod files;
         pub mod names;
@@ -13,4 +13,5 @@ cfg_if::cfg_if! {
         pub mod users;
         pub mod watchdog;
     }
+    _ => {}
 }

@@ -50,7 +50,7 @@ enum Frame {
 
 impl Frame {
     fn encode(&self) -> Vec<u8> {
-        postcard::to_allocvec(self).expect("writing to memory cannot fail")
+        postcard::to_vec(self).expect("writing to memory cannot fail")
     }
 
     /// `None` if this release does not know such a frame.

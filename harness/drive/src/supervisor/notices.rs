@@ -49,7 +49,7 @@ impl Peers {
 
     /// Errors count as lost datagrams: a notice is repeated.
     pub(super) fn send(&self, notice: &Notice) {
-        let Ok(body) = postcard::to_allocvec(notice) else { return };
+        let Ok(body) = postcard::to_vec(notice) else { return };
         let datagram = [PREFIX, &body, &mac(&self.key, &body).finalize().into_bytes()].concat();
         for (own, all) in &self.links {
             let Ok(socket) = UdpSocket::bind(own) else { continue };

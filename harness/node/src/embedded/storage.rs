@@ -93,7 +93,7 @@ fn key_of(file: &str) -> &'static str {
 }
 
 fn encode(files: &Files) -> Bytes {
-    let body = postcard::to_allocvec(files).expect("a map of strings can be serialised");
+    let body = postcard::to_vec(files).expect("a map of strings can be serialised");
     [&[FORMAT][..], &XxHash3_128::oneshot(&body).to_le_bytes(), &body].concat().into()
 }
 

@@ -112,7 +112,7 @@ mod tests {
         assert_eq!(text, r#"{"content":"00af09","packed":true,"next":3}"#);
         assert_eq!(serde_json::from_str::<RecordPart>(&text).unwrap(), part);
         assert!(serde_json::from_str::<RecordPart>(&text.replace("09", "9")).is_err());
-        let bytes = postcard::to_allocvec(&part).unwrap();
+        let bytes = postcard::to_vec(&part).unwrap();
         assert_eq!((bytes.len(), postcard::from_bytes::<RecordPart>(&bytes).unwrap()), (7, part));
     }
 

@@ -139,21 +139,25 @@ struct Frame<'a> {
 /// The body of a message, field by field.
 struct Fields<'a>(&'a [u8]);
 
+/// A field is missing, truncated or corrupt.
+#[derive(Debug, PartialEq)]
+struct BadField;
+
 impl<'a> Fields<'a> {
     /// The next field; `None` if the sender's release did not have it yet. Fields that a newer sender has appended are
     /// never read.
-    fn next<T: Deserialize<'a>>(&mut self) -> Result<Option<T>, postcard::Error> {
+    fn next<T: Deserialize<'a>>(&mut self) -> Result<Option<T>, BadField> {
         if self.0.is_empty() {
             return Ok(None);
         }
-        let (field, rest) = postcard::take_from_bytes(self.0)?;
+        let (field, rest) = postcard::take_from_bytes(self.0).map_err(|_| BadField)?;
         self.0 = rest;
         Ok(Some(field))
     }
 
     /// A field that the kind has always had.
-    fn first<T: Deserialize<'a>>(&mut self) -> Result<T, postcard::Error> {
-        self.next()?.ok_or(postcard::Error::DeserializeUnexpectedEnd)
+    fn first<T: Deserialize<'a>>(&mut self) -> Result<T, BadField> {
+        self.next()?.ok_or(BadField)
     }
 }
 
@@ -317,7 +321,7 @@ impl Envelope {
 }
 
 pub(crate) fn encoded(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_allocvec(value).expect("writing to memory cannot fail")
+    postcard::to_vec(value).expect("writing to memory cannot fail")
 }
 
 fn framed(stamp: Stamp, kind: &str, body: &impl Serialize) -> Vec<u8> {

@@ -126,7 +126,7 @@ mod tests {
     fn a_key_has_its_size_and_is_for_its_owner_only() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("key");
-        write_key(path.to_str().unwrap(), "/dev/urandom", 128).unwrap();
+        assert_eq!(write_key(path.to_str().unwrap(), "/dev/urandom", 128), Ok(ExitCode::SUCCESS));
         let data = std::fs::metadata(&path).unwrap();
         assert_eq!((data.len(), data.permissions().mode() & 0o777), (128, 0o400));
         let missing = folder.path().join("no/key");

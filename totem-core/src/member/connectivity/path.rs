@@ -138,7 +138,7 @@ impl Path {
         let is_starting = timing.lease.is_some() && uptime.min(its_uptime) < silence + timing.token;
         if outage.is_some() && !is_in_ring {
             self.count_failures(now, has_failed.into(), timing);
-            self.works_since = Some(now).filter(|_| self.failures > 1);
+            self.works_since = (self.failures > 1).then_some(now);
         } else if has_failed && !is_starting {
             let is_stall = timing.lease.is_some_and(|lease| silence >= lease.min(timing.token) / 2);
             let count = if is_stall { STALL } else { outage.map_or(0, |_| OUTAGE) };

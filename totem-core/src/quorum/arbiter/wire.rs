@@ -239,10 +239,8 @@ fn exact<const N: usize>(value: &[u8]) -> Result<[u8; N], ArbiterError> {
 }
 
 fn numbers(value: &[u8]) -> Result<Vec<u16>, ArbiterError> {
-    if !value.len().is_multiple_of(2) {
-        return Err(ArbiterError::CannotDecode);
-    }
-    Ok(value.chunks_exact(2).map(|b| u16::from_be_bytes([b[0], b[1]])).collect())
+    let (pairs, []) = value.as_chunks() else { return Err(ArbiterError::CannotDecode) };
+    Ok(pairs.iter().copied().map(u16::from_be_bytes).collect())
 }
 
 fn node_info(node: &ListedNode) -> Vec<u8> {

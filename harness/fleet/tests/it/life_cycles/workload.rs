@@ -38,7 +38,7 @@ impl Program {
     /// Writes a new key after each interval.
     pub(super) async fn write(self: Arc<Self>, interval: Duration) {
         let map = self.fleet.map(WRITES);
-        for number in 0.. {
+        for number in 0..u64::MAX {
             let key = format!("{}.{number}", self.process);
             let begun = self.oracle().now;
             let limit = self.oracle().write_limit;

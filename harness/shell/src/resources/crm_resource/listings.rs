@@ -83,7 +83,7 @@ pub(super) fn configuration(call: &mut Call<'_>, subject: &Subject, expanded: bo
     let written = || {
         let doc = &subject.reading.document;
         let element = doc.find_id(doc.root(), m.text(m[r].xml_id))?;
-        Some((doc, element)).filter(|_| m[r].template.is_some())
+        m[r].template.is_some().then_some((doc, element))
     };
     let (doc, element): (&Document, Element) =
         if expanded { None } else { written() }.unwrap_or((&m.config, m[r].element));

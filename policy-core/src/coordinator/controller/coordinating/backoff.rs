@@ -119,7 +119,7 @@ impl Repetitions {
         let Some(plan) = fingerprint(graph) else { return false };
         match self.waiting.take() {
             Some((waiting, until)) if waiting == plan => {
-                self.waiting = Some((plan, until)).filter(|_| now < until);
+                self.waiting = (now < until).then_some((plan, until));
                 return self.waiting.is_some();
             }
             None if now > self.idle_since + RESET_AFTER => self.forget(),
