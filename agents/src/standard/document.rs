@@ -120,7 +120,7 @@ impl Element {
         loop {
             let at = reader.buffer_position();
             let malformed = |what: String| DocumentError::Malformed { at, what };
-            match reader.read_event().map_err(|e| malformed(e.to_string()))? {
+            match reader.read_event().map_err(|e| malformed(reason(&e)))? {
                 Event::Start(start) => {
                     if open.len() >= DEPTH_LIMIT {
                         return Err(DocumentError::TooDeep(at));
@@ -146,7 +146,7 @@ impl Element {
                 Event::GeneralRef(reference) => {
                     let c = match reference.resolve_char_ref() {
                         Ok(c) => c,
-                        Err(e) => return Err(malformed(e.to_string())),
+                        Err(e) => return Err(malformed(reason(&e))),
                     };
                     let name = reference.xml10_content();
                     let resolved = match (c, &*name) {
@@ -230,10 +230,15 @@ fn element(start: &BytesStart<'_>, at: u64) -> Result<Element, DocumentError> {
     let mut attributes = Vec::new();
     for attribute in start.attributes() {
         let attribute = attribute.map_err(|e| malformed(e.to_string()))?;
-        let value = attribute.normalized_value(XmlVersion::Explicit1_0).map_err(|e| malformed(e.to_string()))?;
+        let value = attribute.normalized_value(XmlVersion::Explicit1_0).map_err(|e| malformed(reason(&e)))?;
         attributes.push((attribute.key.as_ref().to_owned(), value.into_owned()));
     }
     Ok(Element { name: start.name().as_ref().to_owned(), attributes, children: Vec::new() })
+}
+
+/// The error itself names only the kind of fault.
+fn reason(error: &quick_xml::Error) -> String {
+    core::error::Error::source(error).unwrap_or(error).to_string()
 }
 
 /// Escapes text for a document; in an attribute also quotes and control characters [RA-2.8].
@@ -271,6 +276,7 @@ mod tests {
         assert!(matches!(Element::parse("<a><b></a>"), Err(DocumentError::Malformed { .. })));
         assert!(matches!(Element::parse("<\n\r\n/>"), Err(DocumentError::Malformed { .. })));
         assert!(matches!(Element::parse("<a>&nope;</a>"), Err(DocumentError::Malformed { at: 3, .. })));
+        assert!(Element::parse("<a b='c/>").unwrap_err().to_string().contains("not closed"));
         assert!(matches!(Element::parse(&"<a>".repeat(100)), Err(DocumentError::TooDeep(_))));
         assert!(matches!(Element::parse(&" ".repeat(SIZE_LIMIT + 1)), Err(DocumentError::TooLarge(_))));
     }

@@ -95,9 +95,11 @@ impl<'a> Parser<'a> {
         config.check_comments = true;
         loop {
             let begin = mark + reader.buffer_position() as usize;
-            let event = reader
-                .read_event()
-                .map_err(|e| (mark + reader.error_position() as usize, XmlErrorKind::Syntax(e.to_string())))?;
+            let event = reader.read_event().map_err(|error| {
+                // The error itself names only the kind of fault.
+                let reason = core::error::Error::source(&error).unwrap_or(&error);
+                (mark + reader.error_position() as usize, XmlErrorKind::Syntax(reason.to_string()))
+            })?;
             match event {
                 Event::Start(tag) => self.start(&tag, begin, true)?,
                 Event::Empty(tag) => self.start(&tag, begin, false)?,

@@ -21,6 +21,16 @@ fn a_byte_order_mark_does_not_shift_places() {
 }
 
 #[test]
+fn a_syntax_error_gives_its_reason() {
+    for (text, reason) in
+        [("<a b=\"secret/>", "not closed"), ("<a><!-- -- secret --></a>", "`--`"), ("<a>& secret</a>", "`;`")]
+    {
+        let message = Document::parse(text).unwrap_err().to_string();
+        assert!(message.contains(reason) && !message.contains("secret"), "{message}");
+    }
+}
+
+#[test]
 fn reads_what_xml_allows() {
     assert_eq!(compact("<a/>"), "<a/>");
     assert_eq!(compact("\u{FEFF}<?xml version='1.0'?>\n<!-- before --><a></a>\n<?pi x?>"), "<a/>");
