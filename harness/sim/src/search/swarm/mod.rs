@@ -144,13 +144,18 @@ impl Cluster {
         }
     }
 
-    /// A revoked ticket with `loss-policy=fence` fences every node that runs its resource, and that can wait until
+    /// A lost ticket with `loss-policy=fence` fences every node that runs its resource, and that can wait until
     /// fencing is repaired. With `stonith-action=off` no member may be left, so an operator switches them on again.
     fn power_on(&mut self) {
         let has = |option| self.configuration.iter().any(|line| line.contains(option));
-        if has("loss-policy=fence") && has("stonith-action=off") {
+        let is_lost = self.events.iter().any(|(_, it)| it.contains("ticket revoke") || it.contains("ticket standby"));
+        if is_lost && has("loss-policy=fence") && has("stonith-action=off") {
             for member in self.members.clone() {
                 self.at(REPAIR + Duration::from_secs(120), format!("boot {member}"));
+            }
+            // The members may fence these only now.
+            for remote in self.remotes.clone() {
+                self.at(REPAIR + Duration::from_secs(180), format!("boot {remote}"));
             }
         }
     }
