@@ -23,7 +23,7 @@ pub const PEER_CLIENT: &str = include_str!("../peers/cpg_bench.c");
 // Only the benchmarks use these, but a development dependency cannot be optional.
 #[cfg(feature = "fleet")]
 use harness_fleet as _;
-#[cfg(feature = "openraft")]
-use {openraft as _, postcard as _};
 #[cfg(feature = "etcd")]
 use {h2 as _, prost as _, tokio_rustls as _};
+#[cfg(feature = "openraft")]
+use {openraft as _, postcard as _};
