@@ -38,7 +38,7 @@ def prebuilt(path: Path) -> Build:
     path = path.resolve()
     programs = {"metronome": path / "metronome" if path.is_dir() else path}
     for name in BENCHES:
-        if found := [file for file in path.glob(f"deps/{name}-*") if not file.suffix]:
+        if found := [file for file in path.glob(f"**/{name}-*") if file.is_file() and not file.suffix]:
             programs[name] = max(found, key=lambda file: file.stat().st_mtime)
     version = output(programs["metronome"], "--version").split()[-1]
     return Build(f"{version}, prebuilt: commit and profile unknown", programs)

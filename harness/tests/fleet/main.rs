@@ -573,13 +573,10 @@ impl Drop for Example {
 }
 
 fn example_path(name: &str) -> PathBuf {
-    // Tests are in deps, examples beside it.
-    let mut path: PathBuf = std::env::current_exe().unwrap();
-    path.pop();
-    path.pop();
-    path.extend(["examples", name]);
-    assert!(path.exists(), "first run: cargo build -p harness --profile test --example {name}");
-    path
+    // The examples are in the profile's directory, and the tests somewhere below it.
+    let test = std::env::current_exe().unwrap();
+    let found = test.ancestors().map(|directory| directory.join("examples").join(name)).find(|path| path.is_file());
+    found.unwrap_or_else(|| panic!("first run: cargo build -p harness --profile test --example {name}"))
 }
 
 fn example(name: &str, arguments: &[&str]) -> Example {
