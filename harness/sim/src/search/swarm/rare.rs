@@ -16,10 +16,11 @@ pub(super) fn draw(draw: &mut Draw, cluster: &mut Cluster) {
             kind(draw, cluster);
         }
     }
-    // Only the detailed model records the inventories, as real nodes do. Nothing else shows a restarted process the
-    // service of a deleted resource, which a crash or a shutdown in maintenance leaves running.
+    // Only the detailed model records the inventories, as real nodes do. Nothing else shows a restarted process a
+    // service that a crash or a shutdown in maintenance has left running, if it is deleted or not probed there.
     let has = |start: &str| cluster.events.iter().any(|(_, event)| event.starts_with(start));
-    if !is_detailed && (has("die ") || has("stop ")) && has("crm configure delete ") {
+    let is_hidden = has("crm configure delete ") || cluster.primitives.iter().any(|id| id == "confined");
+    if !is_detailed && (has("die ") || has("stop ")) && is_hidden {
         cluster.state("model detailed");
     }
     if is_detailed && draw.chance(if cluster.hosts().len() > cluster.members.len() { 25 } else { 6 }) {
