@@ -19,7 +19,8 @@ pub(super) fn draw(draw: &mut Draw, cluster: &mut Cluster) {
     // Only the detailed model records the inventories, as real nodes do. Nothing else shows a restarted process a
     // service that a crash or a shutdown in maintenance has left running, if it is deleted or not probed there.
     let has = |start: &str| cluster.events.iter().any(|(_, event)| event.starts_with(start));
-    let is_hidden = has("crm configure delete ") || cluster.primitives.iter().any(|id| id == "confined");
+    let is_hidden =
+        has("crm configure delete ") || cluster.configuration.iter().any(|it| it.contains("resource-discovery"));
     if !is_detailed && (has("die ") || has("stop ")) && is_hidden {
         cluster.state("model detailed");
     }
