@@ -24,6 +24,6 @@ pub const PEER_CLIENT: &str = include_str!("../peers/cpg_bench.c");
 #[cfg(feature = "fleet")]
 use harness_fleet as _;
 #[cfg(feature = "etcd")]
-use {h2 as _, prost as _, tokio_rustls as _};
+use {clap as _, h2 as _, prost as _, tokio_rustls as _};
 #[cfg(feature = "openraft")]
 use {openraft as _, postcard as _};
