@@ -77,8 +77,14 @@ fn may_nest(m: &Model, r: ResourceIx, guest: NodeIx) -> bool {
 pub(crate) fn is_discoverable(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
     let inside = m[r].launcher.is_some() && !m[r].is(ResourceFlags::REMOTE_CONNECTION);
     !is_never_probed(m, r, node)
-        && !m[r].is(ResourceFlags::REMOVED)
+        && (!m[r].is(ResourceFlags::REMOVED) || stands_for_clone(m, r, node))
         && ((!inside && discovers(m, r, node)) || may_be_active(m, r, node))
+}
+
+/// Whether a removed primitive is in an instance beyond `clone-max`, which may be the only one that is probed on the
+/// node. A unique one has to be known there: its history is deleted once it is stopped, so the probes would never end.
+fn stands_for_clone(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
+    m.strict.enabled && m[r].parent.is_some() && (!m[r].is(ResourceFlags::UNIQUE) || m[r].known.contains(node))
 }
 
 /// The histories of a resource on a node, except shutdown locks.
@@ -120,11 +126,9 @@ fn is_known(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
 
 fn probe_primitive(m: &mut Model, r: ResourceIx, node: NodeIx) -> bool {
     let is_known = is_known(m, r, node);
-    // On a node beyond `clone-max`, the history belongs to an instance that exists only for that.
-    let is_surplus = is_known && m[r].is(ResourceFlags::REMOVED) && m[r].parent.is_some();
     if (is_known && !reprobes::is_due(m, r, node))
         || (m.strict.enabled && !allows_probes(m, node) && !may_be_active(m, r, node))
-        || !(is_discoverable(m, r, node) || is_surplus)
+        || !is_discoverable(m, r, node)
         || (!is_probed_at_once(m, node) && waits_for_guest(m, r, node))
     {
         return false;
