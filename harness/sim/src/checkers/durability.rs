@@ -120,15 +120,16 @@ impl Marks {
         let is_owed = |number: &u64, mark: &Mark| {
             let is_in = |group: &[u32]| mark.stored_by.iter().any(|id| group.contains(id));
             // A change that the mark's own copy may have had does not compete with it.
-            let was_merged = |seen: &Seen| {
-                let mut since = self.seen.iter().filter(|it| (seen.time..mark.time).contains(&it.time));
-                since.any(|it| is_in(&it.group) && seen.group.iter().all(|id| it.group.contains(id)))
+            // The position gives the order, because a group can split and be changed at one instant.
+            let was_merged = |at: usize| {
+                let mut since = self.seen[at..].iter().take_while(|it| it.time < mark.time);
+                since.any(|it| is_in(&it.group) && self.seen[at].group.iter().all(|id| it.group.contains(id)))
             };
-            let outvotes = |seen: &Seen| {
-                seen.is_changed && !seen.marks.contains(number) && !is_in(&seen.group) && !was_merged(seen)
+            let outvotes = |(at, seen): (usize, &Seen)| {
+                seen.is_changed && !seen.marks.contains(number) && !is_in(&seen.group) && !was_merged(at)
             };
             let is_replaced = self.conflicts.get(number).is_some_and(|later| !later.is_disjoint(&kept));
-            mark.in_every_quorum || (is_in(group) && !is_replaced && !self.seen.iter().any(outvotes))
+            mark.in_every_quorum || (is_in(group) && !is_replaced && !self.seen.iter().enumerate().any(outvotes))
         };
         let lost = self.acknowledged.iter().filter(|(number, mark)| !kept.contains(number) && is_owed(number, mark));
         lost.map(|(number, _)| *number).collect()
@@ -191,6 +192,21 @@ mod tests {
         assert!(is_reported(false, &[2, 3], true, &[]), "one of them had stored it");
         assert!(is_reported(false, &[3], false, &[]), "only the cluster has written to it");
         assert!(is_reported(false, &[3], true, &[7]), "it had the mark");
+    }
+
+    #[test]
+    fn a_change_outvotes_a_mark_unless_the_groups_have_merged_after_it() {
+        let lost = |groups: [&[u32]; 2]| {
+            let mut marks = Marks::default();
+            let mark = Mark { time: Duration::from_secs(1), stored_by: vec![1], in_every_quorum: false };
+            marks.acknowledged(7, mark, &cib(&[7]), &[1]);
+            for group in groups.map(<[u32]>::to_vec) {
+                marks.seen.push(Seen { time: Duration::ZERO, is_changed: group == [2], group, marks: [].into() });
+            }
+            marks.lost(&cib(&[]), &[1, 2])
+        };
+        assert!(lost([&[1, 2], &[2]]).is_empty());
+        assert_eq!(lost([&[2], &[1, 2]]), [7]);
     }
 
     #[test]
