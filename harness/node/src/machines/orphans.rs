@@ -221,7 +221,8 @@ fn is_abandoned(cx: &Context<'_>, claims: &mut Claims<'_>, name: &str) -> bool {
         return false;
     }
     let Some(m) = cx.read_model() else { return false };
-    let configured = || m.resources.iter().filter(|it| !it.is(ResourceFlags::REMOVED));
+    // With `clone-max=0`, the only instance counts as removed.
+    let configured = || m.resources.iter().filter(|it| !it.is(ResourceFlags::REMOVED) || it.parent.is_some());
     let is_replica_of = |bundle| name.strip_prefix(bundle).is_some_and(|rest| rest.starts_with('-'));
     let is_surplus = configured().any(|it| match it.kind() {
         Kind::Bundle => is_replica_of(m.text(it.id)),
