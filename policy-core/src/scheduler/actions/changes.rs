@@ -10,7 +10,7 @@ use crate::scheduler::model::{
 };
 use crate::scheduler::ordering::order;
 use crate::scheduler::status::digest::{self, Match};
-use crate::scheduler::status::{active_range, fail_count};
+use crate::scheduler::status::{active_range, fail_count, primitive_of_replica};
 
 /// Checks the history of every usable node against the configuration `[AC-6.1]`.
 pub fn changes(m: &mut Model) {
@@ -32,8 +32,10 @@ pub fn changes(m: &mut Model) {
 /// The primitives that a history may be about, last found first, if they are active on its node, removed, or have
 /// another agent.
 fn resources_to_check(m: &Model, history: HistoryIx, node: NodeIx) -> Vec<ResourceIx> {
+    let is_configured = || primitive_of_replica(m, m[history].id, node).is_some();
     let matters = |r: ResourceIx| {
-        m[r].active.contains(&node) || m[r].is(ResourceFlags::REMOVED) || agent_differences(m, r, history) > 0
+        let is_removed = m[r].is(ResourceFlags::REMOVED) && !is_configured();
+        m[r].active.contains(&node) || is_removed || agent_differences(m, r, history) > 0
     };
     let mut found: Vec<_> =
         m.named(m[history].id).iter().copied().filter(|&r| m[r].is_primitive() && matters(r)).collect();

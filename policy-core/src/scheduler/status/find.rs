@@ -4,7 +4,7 @@ use crate::scheduler::model::{Document, HistoryIx, Kind, Model, NodeIx, Resource
 
 /// The resource for `name` in the history of `node`.
 pub(super) fn resource(m: &mut Model, name: Symbol, node: NodeIx) -> Option<ResourceIx> {
-    let candidate = match first_named(m, name) {
+    let candidate = match primitive_of_replica(m, name, node).or_else(|| first_named(m, name)) {
         Some(found) if !m[found].is_primitive() => return None,
         Some(found) => found,
         None => {
@@ -29,6 +29,13 @@ pub(super) fn resource(m: &mut Model, name: Symbol, node: NodeIx) -> Option<Reso
         m.set_history_id(r, Some(name));
     }
     Some(r)
+}
+
+/// The primitive of the replica whose node this is, if it has that name. Once a surplus replica has been read, the name
+/// is also the id of a removed resource, which would get the histories of the remaining replicas.
+pub(crate) fn primitive_of_replica(m: &Model, name: Symbol, node: NodeIx) -> Option<ResourceIx> {
+    let container = m[m[node].connection.filter(|_| m.strict.enabled)?].launcher?;
+    bundled_instance(m, m[container].replica?.0, node).filter(|&r| m[r].xml_id == name)
 }
 
 /// The first resource with this id or history id. In one family any will do, because the instance is chosen later.

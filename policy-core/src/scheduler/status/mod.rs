@@ -21,6 +21,7 @@ mod remote;
 
 pub(crate) use failcount::has_fail_counts;
 pub use failcount::{FailCounts, blocked_by_failure, fail_count};
+pub(crate) use find::primitive_of_replica;
 pub use history::{active_range, start_and_stop};
 
 pub(super) use migration::{has_lost_migration_target, may_not_be_running};
