@@ -243,7 +243,8 @@ pub fn removed_failcounts(m: &mut Model) {
             continue;
         }
         for node in m.nodes_in_order() {
-            if m[node].online() && fail_count(m, r, node, true, false, None).0.value() != 0 {
+            let is_its_own = m[node].online() && primitive_of_replica(m, m[r].id, node).is_none();
+            if is_its_own && fail_count(m, r, node, true, false, None).0.value() != 0 {
                 let clear = clear_failcount(m, r, node, false);
                 order(m, clear, (r, Task::Stop), Kinds::ORDERED);
             }

@@ -4,7 +4,7 @@
 
 use super::blocked::{followers, is_fixed, is_held};
 use super::presence::{
-    Level, Presence, awaits_connection, host, instances, is_planned, is_reachable, members, planned, presences,
+    Level, Presence, awaits_connection, host, instances, is_planned, is_reachable, members, presences,
 };
 use super::revisions::Revision;
 use super::safeguards::Safeguards;
@@ -196,7 +196,6 @@ impl Safeguards {
             }
         }
         changing.iter().for_each(|&top| self.order_members_by_node(m, top));
-        self.order_surplus_members(m, changing);
         self.keep_failures(m);
         self.freeze_companions(m);
     }
@@ -213,22 +212,6 @@ impl Safeguards {
                 m[member].actions.iter().filter(|&&a| m[a].task == Task::Stop && is_planned(m, a) && !m[a].pseudo());
             stops.extend(real.map(|&a| (m[a].node, rank, a)));
         }
-        for (earlier, later) in stops.iter().zip(stops.iter().skip(1)).filter(|(a, b)| a.0 == b.0) {
-            self.order(later.2, earlier.2);
-        }
-    }
-
-    /// The members of a unique group beyond `clone-max` are separate removed resources. Its first instance has their order.
-    fn order_surplus_members(&mut self, m: &Model, changing: &BTreeSet<ResourceIx>) {
-        let stop = |&r: &ResourceIx| {
-            let (name, number) = m.id(r).split_once(':').filter(|_| m[r].is(ResourceFlags::REMOVED))?;
-            let member = m.resource(format!("{name}:0").as_str())?;
-            let group = m[member].parent.filter(|&it| m[it].group().is_some_and(|group| group.ordered))?;
-            let rank = m[group].children.iter().position(|&it| it == member)?;
-            let a = planned(m, r, Task::Stop, None).filter(|&a| !m[a].pseudo())?;
-            Some(((group, number), rank, a))
-        };
-        let stops: BTreeSet<_> = changing.iter().filter_map(stop).collect();
         for (earlier, later) in stops.iter().zip(stops.iter().skip(1)).filter(|(a, b)| a.0 == b.0) {
             self.order(later.2, earlier.2);
         }

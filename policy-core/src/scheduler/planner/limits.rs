@@ -4,6 +4,7 @@ use super::migrations::Pool;
 use super::presence::{Level, Presence, instances, presences, primitives};
 use super::revisions::Revision;
 use super::safeguards::Safeguards;
+use super::surplus::counterpart;
 use super::withhold::uses_capacity;
 use crate::scheduler::model::{Model, NodeIx, ResourceFlags, ResourceIx, Symbol};
 use crate::scheduler::placement::amount;
@@ -16,21 +17,14 @@ fn counted(m: &Model, r: ResourceIx, level: Level) -> impl Iterator<Item = Prese
     presences(m, r, level).into_iter().filter(move |it| !it.before || !is_lost(it.node))
 }
 
-/// Whether it is the primitive of a replica beyond `replicas`. Its history has no instance number.
-fn is_in_surplus_replica(m: &Model, r: ResourceIx) -> bool {
-    m[r].is(ResourceFlags::REMOVED) && m.resource(format!("{}:0", m.id(r)).as_str()).is_some_and(|it| m.in_bundle(it))
-}
-
 impl Safeguards {
     /// `changing` are the top-level resources that have an action other than a monitor.
     pub(super) fn keep_limits(&mut self, m: &Model, changing: &BTreeSet<ResourceIx>) {
         // By name, because the surplus of a unique clone or a bundle is not a part of it any more.
         let mut cloned = BTreeMap::<&str, Vec<ResourceIx>>::new();
         for r in primitives(m).filter(|&r| m[r].parent.is_none() || changing.contains(&m.top_with_bundle(r))) {
-            if let Some((name, _)) = m.id(r).split_once(':') {
+            if let Some((name, _)) = m.id(counterpart(m, r).unwrap_or(r)).split_once(':') {
                 cloned.entry(name).or_default().push(r);
-            } else if is_in_surplus_replica(m, r) {
-                cloned.entry(m.id(r)).or_default().push(r);
             }
         }
         for all in cloned.values() {

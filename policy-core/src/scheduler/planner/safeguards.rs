@@ -84,7 +84,7 @@ impl Model {
         safeguards.keep_dependencies(self, &changing);
         safeguards.keep_minimums(self);
         safeguards.keep_limits(self, &changing);
-        safeguards.order_surplus_instances(self);
+        safeguards.order_surplus(self);
         safeguards.order_renamed(self, &graph);
         safeguards.act_after_reprobes(self, &graph);
         safeguards.start_after_first_connections(self, &graph);
@@ -258,32 +258,6 @@ impl Safeguards {
         let mut active = host.iter().flat_map(|&host| &m[host].active);
         if let Some(&r) = active.find(|&&r| !m[r].flags.any(ResourceFlags::MANAGED | ResourceFlags::REMOVED)) {
             self.blocked.insert(a, format!("{} is unmanaged, and runs on its host", m.id(r)));
-        }
-    }
-
-    /// An instance beyond the `clone-max` of a unique clone is not a part of it any more, so the graph lacks its
-    /// orderings. It goes down after the resources that the clone has to wait for.
-    fn order_surplus_instances(&mut self, m: &Model) {
-        let instances =
-            (0..m.resources.len()).map(ResourceIx::new).filter_map(|r| Some((m.id(r).split_once(':')?.0, r)));
-        let (surplus, others): (Vec<_>, Vec<_>) = instances.partition(|&(_, r)| m[r].parent.is_none());
-        let going_down = |r: ResourceIx, task: Task| {
-            // The stop that ends a migration may wait for a start of the clone, which waits for its surplus.
-            let counts =
-                move |&a: &ActionIx| m[a].task == task && is_planned(m, a) && !m[a].flags.has(ActionFlags::MIGRATABLE);
-            m.leaves(r).into_iter().flat_map(move |leaf| m[leaf].actions.iter().copied().filter(counts))
-        };
-        let task_of = |key: Option<ActionKey>| {
-            let tasks = [(Task::Stop, Task::Stopped), (Task::Demote, Task::Demoted)];
-            tasks.into_iter().find(|it| [it.0, it.1].map(ActionKey::of).map(Some).contains(&key)).map(|it| it.0)
-        };
-        for (primitive, r) in surplus {
-            let Some(clone) = others.iter().find(|it| it.0 == primitive).map(|it| m.top(it.1)) else { continue };
-            for order in m.orders.iter().filter(|order| order.then.resource == Some(clone)) {
-                let first = order.first.resource.filter(|&first| m.top(first) != clone).zip(task_of(order.first.key));
-                let Some(((first, task), then)) = first.zip(task_of(order.then.key)) else { continue };
-                going_down(first, task).for_each(|a| going_down(r, then).for_each(|b| self.order(a, b)));
-            }
         }
     }
 

@@ -4,6 +4,7 @@
 //! So dependencies are taken from the constraints, not only from the orderings of the graph.
 
 use super::presence::{action_of, is_open};
+use super::surplus;
 use crate::scheduler::actions::launcher;
 use crate::scheduler::graph::{Action, CompactGraph, ElementKind};
 use crate::scheduler::model::{
@@ -193,20 +194,22 @@ fn relations(m: &Model) -> FxHashMap<ResourceIx, FxHashSet<ResourceIx>> {
     for [firsts, thens] in gates.into_values() {
         firsts.iter().for_each(|&first| thens.iter().for_each(|&then| relate(first, then)));
     }
-    relate_surplus_instances(m, &mut related);
+    relate_surplus(m, &mut related);
     related
 }
 
-/// An instance beyond the `clone-max` of a unique clone is a resource of its own, but has the relations of that clone.
-fn relate_surplus_instances(m: &Model, related: &mut FxHashMap<ResourceIx, FxHashSet<ResourceIx>>) {
-    let instances = (0..m.resources.len()).map(ResourceIx::new).filter(|&r| m.id(r).contains(':'));
-    let (surplus, others): (Vec<_>, Vec<_>) = instances.partition(|&r| m[r].parent.is_none());
-    let clones: FxHashMap<_, _> = others.iter().map(|&r| (without_instance(m.id(r)), m.top_with_bundle(r))).collect();
-    for r in surplus {
-        let of_clone = clones.get(without_instance(m.id(r))).and_then(|clone| related.get(clone));
-        for other in of_clone.cloned().unwrap_or_default() {
-            related.entry(r).or_default().insert(other);
-            related.entry(other).or_default().insert(r);
+/// The surplus of a clone or bundle consists of separate resources. Each has the relations of the whole, and is related
+/// to it and to the others.
+fn relate_surplus(m: &Model, related: &mut FxHashMap<ResourceIx, FxHashSet<ResourceIx>>) {
+    for (collective, surplus) in surplus::by_collective(m) {
+        let mut others = related.get(&collective).cloned().unwrap_or_default();
+        others.insert(collective);
+        for r in surplus {
+            for &other in &others {
+                related.entry(r).or_default().insert(other);
+                related.entry(other).or_default().insert(r);
+            }
+            others.insert(r);
         }
     }
 }

@@ -1,0 +1,96 @@
+//! The instances of a unique clone beyond `clone-max`, and the replicas of a bundle beyond `replicas`.
+//!
+//! The scheduler takes their primitives for separate removed resources, which have no constraints. These rules order
+//! their stops and demotions as those of the configured instances are ordered.
+
+use super::presence::{is_planned, primitives};
+use super::safeguards::Safeguards;
+use crate::scheduler::model::{
+    ActionFlags, ActionIx, ActionKey, End, Model, ResourceFlags, ResourceIx, Task, base_name,
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// For a surplus primitive, the same one in the first instance or replica.
+pub(super) fn counterpart(m: &Model, r: ResourceIx) -> Option<ResourceIx> {
+    let id = Some(m.id(r)).filter(|_| m[r].is(ResourceFlags::REMOVED) && m[r].parent.is_none())?;
+    let find = |id: String| m.resource(id.as_str()).filter(|&it| m[it].is_primitive() && m[it].parent.is_some());
+    // The primitive of a replica has no number in the history.
+    let instance = find(format!("{}:0", base_name(id))).filter(|&it| id.contains(':') || m.in_bundle(it));
+    instance.or_else(|| {
+        let (name, _) = id.rsplit_once('-').filter(|(_, number)| number.parse::<u32>().is_ok())?;
+        find(format!("{name}-0")).filter(|&it| m.in_bundle(it))
+    })
+}
+
+/// The surplus primitives of each clone or bundle.
+pub(super) fn by_collective(m: &Model) -> BTreeMap<ResourceIx, Vec<ResourceIx>> {
+    let mut all = BTreeMap::<_, Vec<_>>::new();
+    for (r, configured) in primitives(m).filter_map(|r| Some((r, counterpart(m, r)?))) {
+        all.entry(m.top_with_bundle(configured)).or_default().push(r);
+    }
+    all
+}
+
+/// The task of the primitives that one end of an ordering stands for.
+fn task_of(end: End) -> Option<Task> {
+    let tasks = [
+        (Task::Stop, Task::Stopped),
+        (Task::Demote, Task::Demoted),
+        (Task::Start, Task::Running),
+        (Task::Promote, Task::Promoted),
+    ];
+    tasks.into_iter().find(|it| [it.0, it.1].map(ActionKey::of).map(Some).contains(&end.key)).map(|it| it.0)
+}
+
+/// The planned actions of primitives. The stop that ends a migration may wait for a start of the clone, which waits for
+/// its surplus, so it is left out.
+fn actions(m: &Model, primitives: &[ResourceIx], task: Task) -> Vec<ActionIx> {
+    let counts = |&a: &ActionIx| m[a].task == task && is_planned(m, a) && !m[a].flags.has(ActionFlags::MIGRATABLE);
+    primitives.iter().flat_map(|&r| m[r].actions.iter().copied()).filter(counts).collect()
+}
+
+impl Safeguards {
+    pub(super) fn order_surplus(&mut self, m: &Model) {
+        for (collective, surplus) in by_collective(m) {
+            self.order_by_constraints(m, collective, &surplus);
+            self.order_members(m, &surplus);
+            // One whose demotion has failed, or that was refreshed, may be promoted although the status does not say so.
+            self.order_all(&actions(m, &surplus, Task::Stop), &actions(m, &m.leaves(collective), Task::Promote));
+        }
+    }
+
+    fn order_all(&mut self, firsts: &[ActionIx], thens: &[ActionIx]) {
+        firsts.iter().for_each(|&first| thens.iter().for_each(|&then| self.order(first, then)));
+    }
+
+    fn order_by_constraints(&mut self, m: &Model, collective: ResourceIx, surplus: &[ResourceIx]) {
+        let goes_down = |task| matches!(task, Task::Stop | Task::Demote);
+        let is_other = |r| m.top_with_bundle(r) != collective;
+        for order in &m.orders {
+            let Some((first, then)) = order.first.resource.zip(order.then.resource) else { continue };
+            let Some((before, after)) = task_of(order.first).zip(task_of(order.then)) else { continue };
+            if then == collective && is_other(first) && goes_down(before) && goes_down(after) {
+                self.order_all(&actions(m, &m.leaves(first), before), &actions(m, surplus, after));
+            } else if first == collective && is_other(then) && goes_down(before) {
+                self.order_all(&actions(m, surplus, before), &actions(m, &m.leaves(then), after));
+            }
+        }
+    }
+
+    /// The members of a group go down from the last to the first.
+    fn order_members(&mut self, m: &Model, surplus: &[ResourceIx]) {
+        let position = |&r: &ResourceIx| {
+            let member = counterpart(m, r)?;
+            let group = m[member].parent.filter(|&it| m[it].group().is_some_and(|group| group.ordered))?;
+            Some((m.id(r).split_once(':')?.1, m[group].children.iter().position(|&it| it == member)?, r))
+        };
+        let members: BTreeSet<_> = surplus.iter().filter_map(position).collect();
+        for task in [Task::Demote, Task::Stop] {
+            let real = |r| actions(m, &[r], task).into_iter().filter(|&a| !m[a].pseudo());
+            let ends = Vec::from_iter(members.iter().flat_map(|&(instance, _, r)| real(r).map(move |a| (instance, a))));
+            for pair in ends.windows(2).filter(|pair| pair[0].0 == pair[1].0) {
+                self.order(pair[1].1, pair[0].1);
+            }
+        }
+    }
+}
