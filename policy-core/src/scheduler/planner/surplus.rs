@@ -42,10 +42,11 @@ fn task_of(end: End) -> Option<Task> {
     tasks.into_iter().find(|it| [it.0, it.1].map(ActionKey::of).map(Some).contains(&end.key)).map(|it| it.0)
 }
 
-/// The planned actions of primitives. The stop that ends a migration may wait for a start of the clone, which waits for
-/// its surplus, so it is left out.
+/// The planned actions of primitives. Those that the fencing of a guest implies are left out: they follow the stop of its
+/// VM or container.
 fn actions(m: &Model, primitives: &[ResourceIx], task: Task) -> Vec<ActionIx> {
-    let counts = |&a: &ActionIx| m[a].task == task && is_planned(m, a) && !m[a].flags.has(ActionFlags::MIGRATABLE);
+    let is_implied = |a: ActionIx| m[a].pseudo() && m[a].node.is_some_and(|node| m[node].is_guest());
+    let counts = |&a: &ActionIx| m[a].task == task && is_planned(m, a) && !is_implied(a);
     primitives.iter().flat_map(|&r| m[r].actions.iter().copied()).filter(counts).collect()
 }
 
@@ -54,25 +55,37 @@ impl Safeguards {
         for (collective, surplus) in by_collective(m) {
             self.order_by_constraints(m, collective, &surplus);
             self.order_members(m, &surplus);
-            // One whose demotion has failed, or that was refreshed, may be promoted although the status does not say so.
-            self.order_all(&actions(m, &surplus, Task::Stop), &actions(m, &m.leaves(collective), Task::Promote));
+            // One whose demotion has failed, or that cannot be reached, may have a role that the status does not show.
+            let services = Vec::from_iter(m.leaves(collective).into_iter().filter(|&r| m.id(r).contains(':')));
+            for task in [Task::Start, Task::Promote] {
+                self.order_all(m, &actions(m, &surplus, Task::Stop), &actions(m, &services, task));
+            }
         }
     }
 
-    fn order_all(&mut self, firsts: &[ActionIx], thens: &[ActionIx]) {
-        firsts.iter().for_each(|&first| thens.iter().for_each(|&then| self.order(first, then)));
+    fn order_all(&mut self, m: &Model, firsts: &[ActionIx], thens: &[ActionIx]) {
+        for &then in thens.iter().filter(|&&then| !m[then].pseudo()) {
+            firsts.iter().for_each(|&first| self.order(first, then));
+        }
     }
 
     fn order_by_constraints(&mut self, m: &Model, collective: ResourceIx, surplus: &[ResourceIx]) {
         let goes_down = |task| matches!(task, Task::Stop | Task::Demote);
+        // The stop that ends a migration may wait for a start of the clone, which waits for its surplus. That costs the
+        // resource a restart, so it counts only beside the surplus.
+        let counts = |&a: &ActionIx| {
+            !m[a].flags.has(ActionFlags::MIGRATABLE)
+                || m[a].node.is_some_and(|node| surplus.iter().any(|&r| m[r].active.contains(&node)))
+        };
         let is_other = |r| m.top_with_bundle(r) != collective;
+        let others = |r, task| Vec::from_iter(actions(m, &m.leaves(r), task).into_iter().filter(counts));
         for order in &m.orders {
             let Some((first, then)) = order.first.resource.zip(order.then.resource) else { continue };
             let Some((before, after)) = task_of(order.first).zip(task_of(order.then)) else { continue };
             if then == collective && is_other(first) && goes_down(before) && goes_down(after) {
-                self.order_all(&actions(m, &m.leaves(first), before), &actions(m, surplus, after));
+                self.order_all(m, &others(first, before), &actions(m, surplus, after));
             } else if first == collective && is_other(then) && goes_down(before) {
-                self.order_all(&actions(m, surplus, before), &actions(m, &m.leaves(then), after));
+                self.order_all(m, &actions(m, surplus, before), &others(then, after));
             }
         }
     }
