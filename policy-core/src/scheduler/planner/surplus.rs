@@ -42,8 +42,8 @@ fn task_of(end: End) -> Option<Task> {
     tasks.into_iter().find(|it| [it.0, it.1].map(ActionKey::of).map(Some).contains(&end.key)).map(|it| it.0)
 }
 
-/// The planned actions of primitives. Those that the fencing of a guest implies are left out: they follow the stop of its
-/// VM or container.
+/// The planned actions of primitives. Those that the fencing of a guest implies are left out: they follow the stop of
+/// its VM or container.
 fn actions(m: &Model, primitives: &[ResourceIx], task: Task) -> Vec<ActionIx> {
     let is_implied = |a: ActionIx| m[a].pseudo() && m[a].node.is_some_and(|node| m[node].is_guest());
     let counts = |&a: &ActionIx| m[a].task == task && is_planned(m, a) && !is_implied(a);
