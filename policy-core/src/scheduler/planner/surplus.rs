@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// For a surplus primitive, the same one in the first instance or replica.
 pub(super) fn counterpart(m: &Model, r: ResourceIx) -> Option<ResourceIx> {
-    let id = Some(m.id(r)).filter(|_| m[r].is(ResourceFlags::REMOVED) && m[r].parent.is_none())?;
+    let id = (m[r].is(ResourceFlags::REMOVED) && m[r].parent.is_none()).then(|| m.id(r))?;
     let find = |id: String| m.resource(id.as_str()).filter(|&it| m[it].is_primitive() && m[it].parent.is_some());
     // The primitive of a replica has no number in the history.
     let instance = find(format!("{}:0", base_name(id))).filter(|&it| id.contains(':') || m.in_bundle(it));
