@@ -1,11 +1,14 @@
 //! What follows for other resources when a failure with `on-fail=block` keeps one from stopping.
 
-use super::presence::{Level, Presence, presences, primitives};
+use super::dependencies::Dependency;
+use super::presence::{Level, Presence, host, instances, is_reachable, members, presences, primitives};
 use super::revisions::Revision;
 use super::safeguards::Safeguards;
-use super::urgency::is_urgent;
-use crate::scheduler::model::{ActionIx, Colocation, Model, ResourceFlags, ResourceIx, Role};
+use super::urgency::{is_urgent, level};
+use crate::scheduler::model::{ActionIx, Colocation, Model, NodeIx, ResourceFlags, ResourceIx, Role};
+use crate::scheduler::placement::queries::attribute_for;
 use std::collections::BTreeMap;
+use std::iter::successors;
 
 /// Whether a resource cannot go down until an administrator has cleaned up a failure.
 pub(super) fn is_held(m: &Model, r: ResourceIx) -> bool {
@@ -19,19 +22,40 @@ pub(super) fn is_fixed(m: &Model, r: ResourceIx) -> bool {
 
 /// The resources that must be on a node with this primitive, or with a collective around it.
 pub(super) fn followers(m: &Model, r: ResourceIx) -> impl Iterator<Item = ResourceIx> {
-    let colocations = std::iter::successors(Some(r), |&r| m[r].parent).flat_map(|r| &m[r].with_this).map(|&it| &m[it]);
+    let colocations = successors(Some(r), |&r| m[r].parent).flat_map(|r| &m[r].with_this).map(|&it| &m[it]);
     colocations.filter(|it: &&Colocation| it.score.is_infinite()).flat_map(|it| m.leaves(it.dependent))
 }
 
-/// Whether something that a primitive is ordered after goes down without waiting for it.
-fn loses_prerequisite(m: &Model, r: ResourceIx) -> bool {
-    let dependencies = m.strict.dependencies.iter().filter(|it| it.symmetric && m.leaves(it.then.0).contains(&r));
-    dependencies.map(|it| it.first).any(|(first, level)| {
-        let all = Vec::from_iter(m.leaves(first).into_iter().flat_map(|leaf| presences(m, leaf, level)));
-        let ends_anyway = |it: &Presence| {
-            !it.after() && m[r].active.iter().all(|&waiting| is_urgent(m, it.resource, it.node, waiting))
-        };
-        !all.is_empty() && all.iter().all(ends_anyway)
+/// The orderings under which a primitive has to end before something else does.
+fn dependencies_of(m: &Model, r: ResourceIx) -> impl Iterator<Item = &Dependency> {
+    m.strict.dependencies.iter().filter(move |it| it.symmetric && m.leaves(it.then.0).contains(&r))
+}
+
+/// Whether some instance of a resource passes a test with all its members.
+fn has_instance(m: &Model, (r, level): (ResourceIx, Level), test: impl Fn(&Presence) -> bool) -> bool {
+    let passes = |&member: &ResourceIx| presences(m, member, level).iter().any(&test);
+    instances(m, r, level).iter().any(|it| members(m, it).iter().all(passes))
+}
+
+/// Whether all that a primitive on `node` is ordered after is there, and would wait for it.
+fn keeps_prerequisites(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
+    dependencies_of(m, r).all(|&Dependency { first, is_local, .. }| {
+        has_instance(m, first, |it| {
+            let serves = !is_local || host(m, it.node, false) == host(m, node, false);
+            let ends = it.end.is_some() && (is_local || !it.migrates);
+            it.before && is_reachable(m, it.node) && serves && !(ends && is_urgent(m, it.resource, it.node, node))
+        })
+    })
+}
+
+/// Whether all that a primitive on `node` is colocated with stays there. A prerequisite does, because it waits.
+fn keeps_primaries(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
+    let colocations = successors(Some(r), |&r| m[r].parent).flat_map(|r| &m[r].this_with).map(|&it| &m[it]);
+    colocations.filter(|it| it.explicit && it.score.is_infinite()).all(|colocation| {
+        let primary = (colocation.primary, level(colocation.primary_role));
+        let value = |r, node| attribute_for(m, host(m, node, true), colocation.node_attribute, r);
+        dependencies_of(m, r).any(|it| it.first == primary)
+            || has_instance(m, primary, |it| it.after() && value(it.resource, it.node) == value(r, node))
     })
 }
 
@@ -45,7 +69,7 @@ impl Safeguards {
     }
 
     /// A frozen primitive keeps the rest of its replica. On a node in standby it also keeps its followers, such as a
-    /// primary's address, if they can run nowhere else and keep their own prerequisites.
+    /// primary's address, if they can run nowhere else and keep all else that they need.
     pub(super) fn freeze_companions(&mut self, m: &Model) {
         for &revision in m.strict.revisions.keys() {
             let Revision::Freeze(frozen) = revision else { continue };
@@ -55,7 +79,7 @@ impl Safeguards {
                 is_evicted
                     && m[r].assigned.is_none()
                     && m[r].target_role != Some(Role::Stopped)
-                    && !loses_prerequisite(m, r)
+                    && m[r].active.iter().all(|&node| keeps_prerequisites(m, r, node) && keeps_primaries(m, r, node))
             };
             for r in replica.into_iter().flat_map(|it| it.parts()).chain(followers(m, frozen).filter(is_stranded)) {
                 if presences(m, r, Level::Active).iter().any(|it| !it.after() && !is_urgent(m, r, it.node, it.node)) {

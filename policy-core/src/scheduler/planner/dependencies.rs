@@ -24,7 +24,7 @@ pub(crate) struct Dependency {
     /// Whether the dependent also has to end first.
     pub(super) symmetric: bool,
     /// Whether an instance depends only on those on its own node.
-    is_local: bool,
+    pub(super) is_local: bool,
     /// Whether only a colocation makes it local. That also chooses the dependent's node, so no start is blocked.
     is_by_colocation: bool,
 }

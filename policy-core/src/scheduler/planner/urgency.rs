@@ -8,7 +8,7 @@ use crate::scheduler::model::{
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
 
-fn level(role: Option<Role>) -> Level {
+pub(super) fn level(role: Option<Role>) -> Level {
     if role == Some(Role::Promoted) { Level::Promoted } else { Level::Active }
 }
 
