@@ -1,14 +1,12 @@
 //! What follows for other resources when a failure with `on-fail=block` keeps one from stopping.
 
-use super::dependencies::Dependency;
-use super::presence::{Level, Presence, host, instances, is_reachable, members, presences, primitives};
+use super::presence::{Level, presences, primitives};
 use super::revisions::Revision;
 use super::safeguards::Safeguards;
-use super::urgency::{is_urgent, level};
-use crate::scheduler::model::{ActionIx, Colocation, Model, NodeIx, ResourceFlags, ResourceIx, Role};
-use crate::scheduler::placement::queries::attribute_for;
+use super::staying::can_stay;
+use super::urgency::is_urgent;
+use crate::scheduler::model::{ActionIx, Colocation, Model, ResourceFlags, ResourceIx, Role};
 use std::collections::BTreeMap;
-use std::iter::successors;
 
 /// Whether a resource cannot go down until an administrator has cleaned up a failure.
 pub(super) fn is_held(m: &Model, r: ResourceIx) -> bool {
@@ -20,43 +18,15 @@ pub(super) fn is_fixed(m: &Model, r: ResourceIx) -> bool {
     is_held(m, r) || !m[r].is(ResourceFlags::MANAGED)
 }
 
+/// The primitives that the planner keeps as they are.
+pub(super) fn frozen(m: &Model) -> impl Iterator<Item = ResourceIx> {
+    m.strict.revisions.keys().filter_map(|it| if let Revision::Freeze(r) = *it { Some(r) } else { None })
+}
+
 /// The resources that must be on a node with this primitive, or with a collective around it.
 pub(super) fn followers(m: &Model, r: ResourceIx) -> impl Iterator<Item = ResourceIx> {
-    let colocations = successors(Some(r), |&r| m[r].parent).flat_map(|r| &m[r].with_this).map(|&it| &m[it]);
+    let colocations = std::iter::successors(Some(r), |&r| m[r].parent).flat_map(|r| &m[r].with_this).map(|&it| &m[it]);
     colocations.filter(|it: &&Colocation| it.score.is_infinite()).flat_map(|it| m.leaves(it.dependent))
-}
-
-/// The orderings under which a primitive has to end before something else does.
-fn dependencies_of(m: &Model, r: ResourceIx) -> impl Iterator<Item = &Dependency> {
-    m.strict.dependencies.iter().filter(move |it| it.symmetric && m.leaves(it.then.0).contains(&r))
-}
-
-/// Whether some instance of a resource passes a test with all its members.
-fn has_instance(m: &Model, (r, level): (ResourceIx, Level), test: impl Fn(&Presence) -> bool) -> bool {
-    let passes = |&member: &ResourceIx| presences(m, member, level).iter().any(&test);
-    instances(m, r, level).iter().any(|it| members(m, it).iter().all(passes))
-}
-
-/// Whether all that a primitive on `node` is ordered after is there, and would wait for it.
-fn keeps_prerequisites(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
-    dependencies_of(m, r).all(|&Dependency { first, is_local, .. }| {
-        has_instance(m, first, |it| {
-            let serves = !is_local || host(m, it.node, false) == host(m, node, false);
-            let ends = it.end.is_some() && (is_local || !it.migrates);
-            it.before && is_reachable(m, it.node) && serves && !(ends && is_urgent(m, it.resource, it.node, node))
-        })
-    })
-}
-
-/// Whether all that a primitive on `node` is colocated with stays there. A prerequisite does, because it waits.
-fn keeps_primaries(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
-    let colocations = successors(Some(r), |&r| m[r].parent).flat_map(|r| &m[r].this_with).map(|&it| &m[it]);
-    colocations.filter(|it| it.explicit && it.score.is_infinite()).all(|colocation| {
-        let primary = (colocation.primary, level(colocation.primary_role));
-        let value = |r, node| attribute_for(m, host(m, node, true), colocation.node_attribute, r);
-        dependencies_of(m, r).any(|it| it.first == primary)
-            || has_instance(m, primary, |it| it.after() && value(it.resource, it.node) == value(r, node))
-    })
 }
 
 impl Safeguards {
@@ -69,17 +39,13 @@ impl Safeguards {
     }
 
     /// A frozen primitive keeps the rest of its replica. On a node in standby it also keeps its followers, such as a
-    /// primary's address, if they can run nowhere else and keep all else that they need.
+    /// primary's address, if they can run nowhere else and their own constraints hold there.
     pub(super) fn freeze_companions(&mut self, m: &Model) {
-        for &revision in m.strict.revisions.keys() {
-            let Revision::Freeze(frozen) = revision else { continue };
+        for frozen in frozen(m) {
             let replica = m[frozen].replica.and_then(|(bundle, at)| m[bundle].bundle()?.replicas.get(at as usize));
             let is_stranded = |&r: &ResourceIx| {
                 let is_evicted = m[r].active == m[frozen].active && m[r].active.iter().all(|&it| !m[it].available());
-                is_evicted
-                    && m[r].assigned.is_none()
-                    && m[r].target_role != Some(Role::Stopped)
-                    && m[r].active.iter().all(|&node| keeps_prerequisites(m, r, node) && keeps_primaries(m, r, node))
+                is_evicted && m[r].assigned.is_none() && m[r].target_role != Some(Role::Stopped) && can_stay(m, r)
             };
             for r in replica.into_iter().flat_map(|it| it.parts()).chain(followers(m, frozen).filter(is_stranded)) {
                 if presences(m, r, Level::Active).iter().any(|it| !it.after() && !is_urgent(m, r, it.node, it.node)) {

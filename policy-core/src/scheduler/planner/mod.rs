@@ -25,6 +25,7 @@ pub(crate) mod reprobes;
 mod revisions;
 mod safeguards;
 mod settling;
+mod staying;
 mod surplus;
 mod unprobed;
 mod urgency;

@@ -89,6 +89,7 @@ impl Model {
         safeguards.act_after_reprobes(self, &graph);
         safeguards.start_after_first_connections(self, &graph);
         safeguards.act_after_probes(self, &graph);
+        safeguards.stop_followers_after_probes(self, &graph);
         safeguards.add_inputs(&mut graph);
         deadlocks::bypass_missing_inputs(self, &mut graph);
         deadlocks::bypass_probes_of_fenced_hosts(self, &mut graph);
