@@ -5,7 +5,7 @@ use super::revisions::Revision;
 use super::safeguards::Safeguards;
 use super::staying::can_stay;
 use super::urgency::is_urgent;
-use crate::scheduler::model::{ActionIx, Colocation, Model, ResourceFlags, ResourceIx, Role};
+use crate::scheduler::model::{ActionIx, Colocation, Model, ResourceFlags, ResourceIx};
 use std::collections::BTreeMap;
 
 /// Whether a resource cannot go down until an administrator has cleaned up a failure.
@@ -45,7 +45,7 @@ impl Safeguards {
             let replica = m[frozen].replica.and_then(|(bundle, at)| m[bundle].bundle()?.replicas.get(at as usize));
             let is_stranded = |&r: &ResourceIx| {
                 let is_evicted = m[r].active == m[frozen].active && m[r].active.iter().all(|&it| !m[it].available());
-                is_evicted && m[r].assigned.is_none() && m[r].target_role != Some(Role::Stopped) && can_stay(m, r)
+                is_evicted && m[r].assigned.is_none() && can_stay(m, r)
             };
             for r in replica.into_iter().flat_map(|it| it.parts()).chain(followers(m, frozen).filter(is_stranded)) {
                 if presences(m, r, Level::Active).iter().any(|it| !it.after() && !is_urgent(m, r, it.node, it.node)) {

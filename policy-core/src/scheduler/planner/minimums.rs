@@ -63,13 +63,25 @@ fn awaited(m: &Model, firsts: &[Side], minimum: usize) -> Option<Vec<ActionIx>> 
     (steady + early + late >= minimum).then_some(early_actions)
 }
 
+fn minimum(m: &Model, gate: ActionIx) -> usize {
+    usize::try_from(m[gate].required_count).unwrap_or_default()
+}
+
+/// Whether too few of the prerequisites of a primitive have their role throughout the plan.
+pub(super) fn lacks_minimum(m: &Model, r: ResourceIx) -> bool {
+    gates(m).into_iter().any(|(gate, [firsts, thens])| {
+        thens.iter().any(|it| m.leaves(it.0).contains(&r))
+            && awaited(m, &firsts, minimum(m, gate)).is_none_or(|actions| !actions.is_empty())
+    })
+}
+
 impl Safeguards {
     pub(super) fn keep_minimums(&mut self, m: &Model) {
         for (gate, [firsts, thens]) in gates(m) {
             if firsts.iter().all(|it| m[it.0].is_primitive()) {
                 continue;
             }
-            let minimum = usize::try_from(m[gate].required_count).unwrap_or_default();
+            let minimum = minimum(m, gate);
             let awaited = awaited(m, &firsts, minimum);
             for (then, level) in thens {
                 let instances = instances(m, then, level);

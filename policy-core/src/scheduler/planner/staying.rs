@@ -1,9 +1,10 @@
 //! Whether a primitive that the plan stops could stay where it is without breaking a mandatory constraint.
 
 use super::dependencies::Dependency;
+use super::minimums::lacks_minimum;
 use super::presence::{Presence, host, instances, is_reachable, members, presences};
 use super::urgency::{is_urgent, level};
-use crate::scheduler::model::{Model, NodeIx, ResourceIx};
+use crate::scheduler::model::{Model, NodeIx, ResourceFlags, ResourceIx, Role};
 use crate::scheduler::placement::queries::attribute_for;
 use std::collections::BTreeSet;
 use std::iter::successors;
@@ -19,7 +20,11 @@ pub(super) fn can_stay(m: &Model, r: ResourceIx) -> bool {
             }
         }
     }
-    kept.iter().all(|&r| m[r].active.iter().all(|&node| keeps_primaries(m, r, node, &kept)))
+    kept.iter().all(|&r| {
+        m[r].target_role != Some(Role::Stopped)
+            && !lacks_minimum(m, r)
+            && m[r].active.iter().all(|&node| keeps_primaries(m, r, node, &kept))
+    })
 }
 
 /// The fewest primitives that must stay against the plan, so that a dependent on `node` keeps a whole instance of its
@@ -27,7 +32,9 @@ pub(super) fn can_stay(m: &Model, r: ResourceIx) -> bool {
 fn prerequisites_to_keep(m: &Model, dependency: &Dependency, node: NodeIx) -> Option<Vec<ResourceIx>> {
     let Dependency { first: (first, level), is_local, .. } = *dependency;
     let serves = |it: &Presence| {
-        it.before && is_reachable(m, it.node) && (!is_local || host(m, it.node, false) == host(m, node, false))
+        let is_in_place = !is_local || host(m, it.node, false) == host(m, node, false);
+        let is_broken = m[it.resource].is(ResourceFlags::BLOCKED | ResourceFlags::FAILED);
+        it.before && is_in_place && is_reachable(m, it.node) && !is_broken
     };
     let of_instance = |instance: &ResourceIx| {
         let mut to_keep = Vec::new();
