@@ -23,9 +23,9 @@ pub(crate) struct AttrChanges {
     /// The element in the old document, where two documents are compared.
     pub(crate) old: Option<XmlNode>,
     /// Names of attributes that were set.
-    pub(crate) set: SmallVec<[(String, AttrChange); 2]>,
+    pub(crate) set: SmallVec<(String, AttrChange), 2>,
     /// Names of attributes that were removed, in the order they had.
-    pub(crate) unset: SmallVec<[String; 1]>,
+    pub(crate) unset: SmallVec<String, 1>,
 }
 
 /// A node that is gone.

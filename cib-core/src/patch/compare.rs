@@ -109,10 +109,10 @@ impl Comparison<'_> {
     }
 
     fn attributes_in_full(&mut self, o: XmlNode, n: XmlNode) {
-        let theirs: SmallVec<[(Name, &str); 16]> = self.new.attrs_ix(n).collect();
-        let mut known: SmallVec<[bool; 16]> = SmallVec::from_elem(false, theirs.len());
-        let mut skipped_old: SmallVec<[bool; 16]> = SmallVec::from_elem(false, self.old.attr_count(o));
-        let mut skipped_new: SmallVec<[bool; 16]> = SmallVec::from_elem(false, theirs.len());
+        let theirs: SmallVec<(Name, &str), 16> = self.new.attrs_ix(n).collect();
+        let mut known: SmallVec<bool, 16> = SmallVec::from_elem(false, theirs.len());
+        let mut skipped_old: SmallVec<bool, 16> = SmallVec::from_elem(false, self.old.attr_count(o));
+        let mut skipped_new: SmallVec<bool, 16> = SmallVec::from_elem(false, theirs.len());
         let position = |skipped: &[bool], i: usize| skipped[..i].iter().filter(|&&s| !s).count();
         let old = self.old;
         for (i, (name, value)) in old.attrs_ix(o).enumerate() {

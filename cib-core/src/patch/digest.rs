@@ -55,7 +55,7 @@ pub(crate) fn versioned_with(doc: &Document, n: XmlNode, escape: Option<fn(&str,
     sink.finish()
 }
 
-fn tracking(doc: &Document) -> SmallVec<[Name; 5]> {
+fn tracking(doc: &Document) -> SmallVec<Name, 5> {
     TRACKING.iter().filter_map(|name| doc.find_name(name)).collect()
 }
 

@@ -13,7 +13,7 @@ pub fn path_of(doc: &Document, n: XmlNode) -> String {
 }
 
 pub(super) fn push_path(doc: &Document, n: XmlNode, out: &mut String) {
-    let nodes: SmallVec<[XmlNode; 16]> = core::iter::successors(Some(n), |&n| doc.parent(n)).collect();
+    let nodes: SmallVec<XmlNode, 16> = core::iter::successors(Some(n), |&n| doc.parent(n)).collect();
     nodes.iter().rev().for_each(|&n| push_step(doc, n, out));
 }
 

@@ -97,9 +97,9 @@ impl<'d> Rules<'d> {
         context: &Context<'_>,
         evaluation: &mut Evaluation,
         preferred: Option<&str>,
-    ) -> smallvec::SmallVec<[Ranked; 4]> {
+    ) -> smallvec::SmallVec<Ranked, 4> {
         let doc = self.document();
-        let mut sets = smallvec::SmallVec::<[Ranked; 4]>::new();
+        let mut sets = smallvec::SmallVec::<Ranked, 4>::new();
         for child in doc.children_named(owner, set_name) {
             let Ok(set) = self.resolve_or_remark(child, evaluation) else { continue };
             let score = match doc.attr(set, "score").map(|text| Score::parse(text, &context.health)) {

@@ -219,7 +219,7 @@ impl<'a> Validator<'a> {
     /// Checks that an element has these attributes and no others.
     pub(super) fn attributes(&mut self, n: XmlNode, known: &[Attribute]) {
         let doc = self.doc;
-        let mut found: SmallVec<[bool; 16]> = SmallVec::from_elem(false, known.len());
+        let mut found: SmallVec<bool, 16> = SmallVec::from_elem(false, known.len());
         for (name, value) in doc.attrs(n) {
             let Some(i) = known.iter().position(|a| a.name == name) else {
                 // Namespace declarations do not count as attributes.
@@ -262,7 +262,7 @@ impl<'a> Validator<'a> {
     /// Checks that an element has these children, in any order, and no others.
     pub(super) fn children(&mut self, n: XmlNode, known: &[Child]) {
         let doc = self.doc;
-        let mut counts: SmallVec<[usize; 16]> = SmallVec::from_elem(0, known.len());
+        let mut counts: SmallVec<usize, 16> = SmallVec::from_elem(0, known.len());
         for child in doc.nodes(n) {
             match doc.kind(child) {
                 Kind::Comment => {}

@@ -15,7 +15,7 @@ pub(super) enum Undo {
     /// A subtree that was taken out is no longer needed.
     Released(XmlNode),
     /// An element's attributes changed; with the old ones. Their text stays in the arena until the end of the journal.
-    Attrs(XmlNode, SmallVec<[Attr; 8]>),
+    Attrs(XmlNode, SmallVec<Attr, 8>),
     /// An element was renamed; with the old name.
     Name(XmlNode, Name),
     /// Another element became the root; with the old one.

@@ -32,7 +32,7 @@ pub struct Packer {
     base: usize,
     max_pieces: usize,
     staging: BytesMut,
-    lengths: SmallVec<[u16; 64]>,
+    lengths: SmallVec<u16, 64>,
     staged_guarantee: Guarantee,
     /// `continuation` of the packet being filled.
     pending: u8,

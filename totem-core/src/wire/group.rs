@@ -16,7 +16,7 @@ pub const MAX_GROUPS: usize = 32;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct GroupHeader {
     /// Exact names, in the sender's joining order.
-    pub groups: SmallVec<[Bytes; 1]>,
+    pub groups: SmallVec<Bytes, 1>,
 }
 
 impl GroupHeader {

@@ -20,7 +20,7 @@ pub struct Packed {
     /// 0: the first piece starts a message; else it continues the piece announced with this number.
     pub continuation: u8,
     /// The pieces, in order.
-    pub pieces: SmallVec<[Bytes; 16]>,
+    pub pieces: SmallVec<Bytes, 16>,
 }
 
 impl Packed {

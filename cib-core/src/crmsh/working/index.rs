@@ -10,7 +10,7 @@ use crate::xml::{Document, XmlNode};
 /// Finds objects by id, nodes also by name, and the constraints and tags of a resource.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Index {
-    objects: BTreeMap<String, smallvec::SmallVec<[Object; 1]>>,
+    objects: BTreeMap<String, smallvec::SmallVec<Object, 1>>,
     /// Constraints and tags by the resources in them, in the order of [`Configuration::objects`]. Some may not name the
     /// resource any more.
     users: BTreeMap<String, BTreeSet<(Place, Object)>>,

@@ -80,7 +80,7 @@ type Place = (u32, u32);
 /// A set of messages: for each incarnation of each sender the ranges of their numbers, ascending. It grows only with
 /// the gaps.
 #[derive(Clone, Debug, Default)]
-struct Tokens(FxHashMap<(NodeId, u32), SmallVec<[RangeInclusive<u32>; 1]>>);
+struct Tokens(FxHashMap<(NodeId, u32), SmallVec<RangeInclusive<u32>, 1>>);
 
 impl Tokens {
     fn contains(&self, token: &Token) -> bool {

@@ -33,7 +33,7 @@ enum Need {
 struct Demand {
     need: Need,
     /// The nodes to whose load it adds.
-    loads: SmallVec<[usize; 2]>,
+    loads: SmallVec<usize, 2>,
     /// The node that carries it out.
     receiver: usize,
     /// Whether it is a probe that a member runs itself, and so can be sent ahead.

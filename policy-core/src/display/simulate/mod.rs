@@ -24,7 +24,7 @@ use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 
 /// The history elements of one node state, by their ids.
-type Histories = FxHashMap<Box<str>, SmallVec<[Element; 1]>>;
+type Histories = FxHashMap<Box<str>, SmallVec<Element, 1>>;
 
 /// A copy of the CIB that is being changed.
 pub struct Copy<'a> {

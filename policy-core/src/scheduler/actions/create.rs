@@ -24,8 +24,8 @@ pub fn find_loose(m: &mut Model, r: ResourceIx, key: ActionKey, node: Option<Nod
     loose(m, r, key, node).into_vec()
 }
 
-fn loose(m: &mut Model, r: ResourceIx, key: ActionKey, node: Option<NodeIx>) -> SmallVec<[ActionIx; 4]> {
-    let mut found: SmallVec<_> = m.candidates(r, key, node).iter().copied().filter(|&a| m[a].key == key).collect();
+fn loose(m: &mut Model, r: ResourceIx, key: ActionKey, node: Option<NodeIx>) -> SmallVec<ActionIx, 4> {
+    let mut found: SmallVec<_, _> = m.candidates(r, key, node).iter().copied().filter(|&a| m[a].key == key).collect();
     found.retain(|a| takes(m, *a, node));
     found
 }

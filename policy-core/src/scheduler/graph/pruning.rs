@@ -125,7 +125,7 @@ fn is_ignored_failed_stop(m: &Model, a: ActionIx, f: ActionIx) -> bool {
 /// `petgraph`, because [`keeps`] disables inputs as they are visited, so the search has to follow Pacemaker's order.
 pub(crate) fn closes_loop(m: &mut Model, start: ActionIx, at: usize) -> bool {
     let mut path: Vec<(ActionIx, usize)> = Vec::new();
-    let mut marked: SmallVec<[ActionIx; 16]> = SmallVec::new();
+    let mut marked: SmallVec<ActionIx, 16> = SmallVec::new();
     let mut found = step(m, start, (start, at), &mut path, &mut marked);
     while !found && let Some(&mut (a, ref mut left)) = path.last_mut() {
         if *left == 0 {
@@ -149,7 +149,7 @@ fn step(
     start: ActionIx,
     (a, at): (ActionIx, usize),
     path: &mut Vec<(ActionIx, usize)>,
-    marked: &mut SmallVec<[ActionIx; 16]>,
+    marked: &mut SmallVec<ActionIx, 16>,
 ) -> bool {
     let f = m[a].before[at].first;
     if m[f].flags.has(ActionFlags::LOOP_MARK) || !keeps(m, a, at) {

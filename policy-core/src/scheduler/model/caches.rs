@@ -6,7 +6,7 @@ use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 
 /// Histories by the name of the node and that of the resource.
-pub(crate) type HistoryIndex = FxHashMap<(Option<Symbol>, Symbol), SmallVec<[HistoryIx; 1]>>;
+pub(crate) type HistoryIndex = FxHashMap<(Option<Symbol>, Symbol), SmallVec<HistoryIx, 1>>;
 
 /// The fail counts among a node's attributes, by the name of the resource in them.
 #[derive(Clone, Debug, Default)]

@@ -226,12 +226,12 @@ pub struct Model {
     pub nodes: Vec<Node>,
     /// Nodes in name order [PL-1.4].
     pub node_order: Vec<NodeIx>,
-    nodes_by_name: FxHashMap<Box<str>, SmallVec<[NodeIx; 1]>>,
+    nodes_by_name: FxHashMap<Box<str>, SmallVec<NodeIx, 1>>,
     /// Resources in order of creation, parents before their children.
     pub resources: Vec<Resource>,
     /// Top-level resources in "resource order".
     pub top: Vec<ResourceIx>,
-    resources_by_name: FxHashMap<Symbol, SmallVec<[ResourceIx; 1]>>,
+    resources_by_name: FxHashMap<Symbol, SmallVec<ResourceIx, 1>>,
     /// Operations of primitives.
     pub ops: Vec<Op>,
     /// Which of [`Model::ops`] belong to an element: instances share them.
@@ -239,7 +239,7 @@ pub struct Model {
     /// Actions in order of creation.
     pub actions: Vec<Action>,
     /// By resource: its actions other than probes, which are few however many nodes there are.
-    unprobing: Vec<SmallVec<[ActionIx; 4]>>,
+    unprobing: Vec<SmallVec<ActionIx, 4>>,
     /// The nodes for which the probes of resources were made.
     probed: FxHashSet<(ResourceIx, Option<NodeIx>)>,
     /// Actions without resource, by key.

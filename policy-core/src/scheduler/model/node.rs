@@ -118,7 +118,7 @@ impl Node {
 
 /// A set of nodes.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct NodeSet(SmallVec<[u64; 2]>);
+pub struct NodeSet(SmallVec<u64, 2>);
 
 impl NodeSet {
     /// Adds `node`; false if it was already there.

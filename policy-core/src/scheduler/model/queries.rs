@@ -120,7 +120,7 @@ impl Model {
     }
 
     /// The position of a resource in the tree, which can be compared in depth-first order.
-    pub(crate) fn position(&self, resource: ResourceIx) -> SmallVec<[usize; 5]> {
+    pub(crate) fn position(&self, resource: ResourceIx) -> SmallVec<usize, 5> {
         let mut path = SmallVec::new();
         let mut at = resource;
         while let Some(parent) = self[at].parent {
@@ -243,7 +243,7 @@ impl Model {
         let mut at = 0;
         while at < family.len() {
             let children = self[family[at]].children.iter().copied();
-            let children: SmallVec<[ResourceIx; 8]> = children.collect();
+            let children: SmallVec<ResourceIx, 8> = children.collect();
             family.splice(at + 1..at + 1, children);
             at += 1;
         }
@@ -302,7 +302,7 @@ impl Model {
         if let [only] = active[..] {
             return self.current_node(only);
         }
-        let mut nodes: SmallVec<[NodeIx; 4]> = SmallVec::new();
+        let mut nodes: SmallVec<NodeIx, 4> = SmallVec::new();
         for container in active {
             for &node in &self[container].active {
                 if !nodes.contains(&node) {
@@ -336,13 +336,13 @@ impl Model {
         current: bool,
         pending: bool,
         assigned: bool,
-    ) -> SmallVec<[NodeIx; 4]> {
+    ) -> SmallVec<NodeIx, 4> {
         let mut nodes = SmallVec::new();
         self.collect_locations(resource, (current, pending, assigned), &mut nodes);
         nodes
     }
 
-    fn collect_locations(&self, resource: ResourceIx, which: (bool, bool, bool), nodes: &mut SmallVec<[NodeIx; 4]>) {
+    fn collect_locations(&self, resource: ResourceIx, which: (bool, bool, bool), nodes: &mut SmallVec<NodeIx, 4>) {
         let r = &self[resource];
         let mut add = |node: NodeIx| {
             if !nodes.contains(&node) {

@@ -214,7 +214,7 @@ pub struct Resource {
     /// Where the resource may run.
     pub table: NodeTable,
     /// Where the resource is active, in order of discovery.
-    pub active: SmallVec<[NodeIx; 2]>,
+    pub active: SmallVec<NodeIx, 2>,
     /// The nodes on which its state is known from the history.
     pub known: NodeSet,
     /// A pending action and its node.

@@ -5,7 +5,7 @@ use smallvec::SmallVec;
 use crate::scheduler::actions;
 use crate::scheduler::model::{ActionFlags, ActionIx, ActionKey, End, Kinds, Model, Order, ResourceIx, Role, Task};
 
-type Found = SmallVec<[ActionIx; 4]>;
+type Found = SmallVec<ActionIx, 4>;
 
 /// Turns every constraint into relations, in creation order `[OR-6.1]`. May create missing first actions `[OR-6.2]`.
 pub(super) fn apply_constraints(m: &mut Model) {

@@ -72,7 +72,7 @@ fn task_below(m: &Model, a: ActionIx, r: ResourceIx) -> Task {
 }
 
 /// The instances that decide an action of a clone or bundle.
-fn instances_for(m: &Model, a: ActionIx, r: ResourceIx) -> SmallVec<[ResourceIx; 8]> {
+fn instances_for(m: &Model, a: ActionIx, r: ResourceIx) -> SmallVec<ResourceIx, 8> {
     let of_child = matches!(
         m[a].task,
         Task::Promote | Task::Promoted | Task::Demote | Task::Demoted | Task::Notify | Task::Notified
@@ -86,7 +86,7 @@ fn instances_for(m: &Model, a: ActionIx, r: ResourceIx) -> SmallVec<[ResourceIx;
 }
 
 /// Instances of a clone in list order, containers of a bundle.
-pub(crate) fn instances(m: &Model, r: ResourceIx) -> SmallVec<[ResourceIx; 8]> {
+pub(crate) fn instances(m: &Model, r: ResourceIx) -> SmallVec<ResourceIx, 8> {
     match m[r].bundle() {
         Some(bundle) => bundle.replicas.iter().map(|replica| replica.container).collect(),
         None => m[r].children.iter().copied().collect(),
@@ -100,7 +100,7 @@ pub(crate) fn recompute(
     a: ActionIx,
     r: ResourceIx,
     node: Option<NodeIx>,
-    touched: &mut SmallVec<[ActionIx; 4]>,
+    touched: &mut SmallVec<ActionIx, 4>,
 ) -> ActionFlags {
     let own = m[a].flags;
     let result = if m[r].kind() == Kind::Group {
@@ -133,7 +133,7 @@ pub(super) fn recompute_tallied(
     a: ActionIx,
     r: ResourceIx,
     tally: impl FnOnce(Task) -> Tally,
-    touched: &mut SmallVec<[ActionIx; 4]>,
+    touched: &mut SmallVec<ActionIx, 4>,
 ) -> ActionFlags {
     let own = m[a].flags;
     let task = task_below(m, a, r);
@@ -165,7 +165,7 @@ fn recompute_instances(
     a: ActionIx,
     r: ResourceIx,
     node: Option<NodeIx>,
-    touched: &mut SmallVec<[ActionIx; 4]>,
+    touched: &mut SmallVec<ActionIx, 4>,
 ) -> ActionFlags {
     let mut result = FRESH;
     let mut any_runnable = false;

@@ -25,7 +25,7 @@ pub(super) fn order_probes(m: &mut Model) {
     m.orders = orders;
 }
 
-fn probes_of(m: &Model, r: ResourceIx) -> SmallVec<[ActionIx; 4]> {
+fn probes_of(m: &Model, r: ResourceIx) -> SmallVec<ActionIx, 4> {
     let key = ActionKey::of(Task::Monitor);
     m[r].actions.iter().copied().filter(|&a| m[a].key == key).collect()
 }
@@ -151,7 +151,7 @@ fn enter(m: &mut Model, probe: ActionIx, probed: ResourceIx, a: ActionIx, notes:
 /// Orders the probe before the real stops of a resource that starts later, or the demotes of one that is promoted
 /// later.
 fn order_before_down(m: &mut Model, probe: ActionIx, r: ResourceIx, task: Task) {
-    let down: SmallVec<[ActionIx; 4]> = down_actions(m, r, task).collect();
+    let down: SmallVec<ActionIx, 4> = down_actions(m, r, task).collect();
     for a in down {
         m.relate(probe, a, Kinds::ORDERED);
     }

@@ -69,7 +69,7 @@ pub(super) fn planned(m: &Model, r: ResourceIx, task: Task, node: Option<NodeIx>
     m.candidates(r, ActionKey::of(task), None).iter().copied().find(matches)
 }
 
-pub(super) fn presences(m: &Model, r: ResourceIx, level: Level) -> SmallVec<[Presence; 2]> {
+pub(super) fn presences(m: &Model, r: ResourceIx, level: Level) -> SmallVec<Presence, 2> {
     let has_role = level == Level::Active || m[r].role == Role::Promoted;
     let arrival = planned(m, r, Task::MigrateFrom, None);
     let migrates = arrival.is_some();
@@ -78,7 +78,7 @@ pub(super) fn presences(m: &Model, r: ResourceIx, level: Level) -> SmallVec<[Pre
         let demote = planned(m, r, Task::Demote, Some(node)).filter(|_| level == Level::Promoted);
         Presence { before: true, end: demote.or_else(|| planned(m, r, Task::Stop, Some(node))), ..absent(node) }
     };
-    let mut all: SmallVec<[Presence; 2]> = m[r].active.iter().filter(|_| has_role).map(present).collect();
+    let mut all: SmallVec<Presence, 2> = m[r].active.iter().filter(|_| has_role).map(present).collect();
     let begin = match arrival.filter(|_| level == Level::Active) {
         Some(last) => Some((planned(m, r, Task::MigrateTo, None).unwrap_or(last), last)),
         None => planned(m, r, level.tasks()[0], None).filter(|&a| !m[a].pseudo()).map(|a| (a, a)),

@@ -35,7 +35,7 @@ impl Knet {
             self.outputs.push_back(Output::Deliver(message.into_owned()));
             return;
         }
-        let targets: SmallVec<[NodeId; 8]> = match to {
+        let targets: SmallVec<NodeId, 8> = match to {
             Some(id) => self.is_reachable(id).then_some(id).into_iter().collect(),
             None => self.hosts.iter().filter(|(_, host)| host.reachable).map(|(id, _)| *id).collect(),
         };
@@ -95,7 +95,7 @@ impl Knet {
         self.hosts.get(&id)?.paths.get(&link).map(|path| (path.socket, path.remote))
     }
 
-    fn fragments(&mut self, message: &Bytes, broadcast: bool) -> SmallVec<[Bytes; 1]> {
+    fn fragments(&mut self, message: &Bytes, broadcast: bool) -> SmallVec<Bytes, 1> {
         let unit = (self.data_mtu as usize).max(MAX_MESSAGE.div_ceil(MAX_FRAGMENTS.into()));
         let count = message.len().div_ceil(unit);
         (0..count)
@@ -137,7 +137,7 @@ impl Knet {
 
     /// The links for the next message to a host [LK-10.2]. In round robin, links with a missing answer are skipped if
     /// another one answers. Otherwise a link that has just died would lose every other token until it is taken down.
-    pub(super) fn links_to(&mut self, now: Duration, id: NodeId) -> SmallVec<[u8; 8]> {
+    pub(super) fn links_to(&mut self, now: Duration, id: NodeId) -> SmallVec<u8, 8> {
         let mode = self.mode;
         let Some(host) = self.hosts.get_mut(&id) else { return SmallVec::new() };
         match mode {

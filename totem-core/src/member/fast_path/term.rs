@@ -308,7 +308,7 @@ impl Term {
             (self.announced, self.announce_at) = (stable, now + ANNOUNCE_INTERVAL);
         }
         if announces || self.sent < end {
-            let others: SmallVec<[_; 8]> = self.others().map(|(node, _)| node).collect();
+            let others: SmallVec<_, 8> = self.others().map(|(node, _)| node).collect();
             others.into_iter().for_each(|to| self.send_order(to, self.announced, self.sent, usize::MAX, bounds));
             self.sent = end;
         }

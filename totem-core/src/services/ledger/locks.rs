@@ -219,7 +219,7 @@ impl Locks {
             return;
         }
         let release = |lock: &mut Lock| {
-            for claim in lock.claims_of(session).collect::<SmallVec<[_; 1]>>() {
+            for claim in lock.claims_of(session).collect::<SmallVec<_, 1>>() {
                 ended.get(&claim.number).into_iter().for_each(|hold| lock.release(claim, hold, died));
             }
         };

@@ -33,7 +33,7 @@ impl Stores {
 
     /// The last position that a majority of these voters has on disk.
     pub(in crate::services) fn majority_position(&self, voters: &BTreeSet<NodeId>) -> Option<Position> {
-        let mut stored: SmallVec<[Position; 8]> = voters.iter().filter_map(|node| self.position_of(node)).collect();
+        let mut stored: SmallVec<Position, 8> = voters.iter().filter_map(|node| self.position_of(node)).collect();
         stored.sort_unstable();
         stored.iter().nth_back(voters.len() / 2).copied()
     }
