@@ -133,11 +133,11 @@ fn what_can_be_cancelled() {
     e.cancel(ms(1), "r", "demote", 0).unwrap();
     assert_eq!(drain(&mut e).reports[0].status, ExecutionStatus::Cancelled);
     for (action, interval) in [("start", 0), ("start", 10), ("monitor", 0)] {
-        assert!(matches!(e.cancel(ms(2), "r", action, interval), Err(CancelError::NothingToCancel(_))));
+        std::assert_matches!(e.cancel(ms(2), "r", action, interval), Err(CancelError::NothingToCancel(_)));
     }
-    assert!(matches!(e.cancel(ms(2), "x", "start", 0), Err(CancelError::UnknownResource(_))));
+    std::assert_matches!(e.cancel(ms(2), "x", "start", 0), Err(CancelError::UnknownResource(_)));
     let unknown = Operation { agent: None, ..op("x", "start") };
-    assert!(matches!(e.request(ms(2), unknown), Err(RequestError::UnknownResource(_))));
+    std::assert_matches!(e.request(ms(2), unknown), Err(RequestError::UnknownResource(_)));
 }
 
 #[test]
@@ -235,7 +235,7 @@ fn an_unknown_standard_is_not_installed() {
     assert_eq!(result(&report), (5, ExecutionStatus::NotInstalled));
     assert_eq!(report.reason.as_deref(), Some("foo: No such file or directory"));
     let bad = Operation::new("q", AgentName::new("ocf", None, "Dummy"), "start");
-    assert!(matches!(e.request(ms(0), bad), Err(RequestError::NoProvider(_))));
+    std::assert_matches!(e.request(ms(0), bad), Err(RequestError::NoProvider(_)));
 }
 
 #[test]

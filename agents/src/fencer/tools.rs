@@ -109,7 +109,7 @@ mod tests {
         found.sort_by_key(|(number, _)| *number);
         let Some((4, Found::Result(list))) = found.get(3) else { panic!("{found:?}") };
         assert!(list.is_ok() && list.output.contains("n8"));
-        assert!(matches!(&found[4], (5, Found::Result(result)) if result.status == ExecutionStatus::NoFenceDevice));
+        std::assert_matches!(&found[4], (5, Found::Result(result)) if result.status == ExecutionStatus::NoFenceDevice);
         let devices = |ids: &[&str]| Found::Devices(ids.iter().map(|id| (*id).to_owned()).collect());
         assert_eq!(found[..3], [(1, devices(&["a", "b"])), (2, devices(&["b"])), (3, devices(&[]))]);
     }

@@ -129,6 +129,6 @@ mod tests {
         let bad = level(10, LevelTarget::Name("n".into()), &["d"]);
         assert_eq!(fencer.set_topology(vec![bad]), Err(LevelError::Index(10)));
         let bad = level(1, LevelTarget::Pattern("(".into()), &["d"]);
-        assert!(matches!(fencer.set_topology(vec![bad]), Err(LevelError::Pattern { .. })));
+        std::assert_matches!(fencer.set_topology(vec![bad]), Err(LevelError::Pattern { .. }));
     }
 }

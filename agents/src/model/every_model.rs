@@ -199,14 +199,14 @@ fn faults_can_be_injected_into_every_model() {
                 }
                 Fault::Slow(more) => assert!(plan.ends >= Some(more), "{what}"),
                 Fault::Crash { signal } => {
-                    assert!(matches!(end, Some(Exit::Signalled { signal: s, .. }) if s == signal), "{what}");
+                    std::assert_matches!(end, Some(Exit::Signalled { signal: s, .. }) if s == signal, "{what}");
                 }
                 Fault::Flood { bytes } => match end {
                     Some(Exit::Exited { stdout, .. }) => assert_eq!(stdout.len(), bytes, "{what}"),
                     Some(Exit::Answered(_)) => assert!(agent.starts_with("systemd"), "{what}"),
                     _ => panic!("{what}"),
                 },
-                Fault::Missing => assert!(matches!(end, Some(Exit::NotStarted(_))), "{what}"),
+                Fault::Missing => std::assert_matches!(end, Some(Exit::NotStarted(_)), "{what}"),
             }
             // The fault is used up, so the next run is normal.
             s.now += Duration::from_secs(10_000);

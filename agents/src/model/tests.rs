@@ -251,7 +251,7 @@ fn two_primaries_without_a_link_are_a_split_brain() {
     s.rc("n1", DRBD, "promote", &R0);
     s.world.set_link(s.now, "n1", "n2", false);
     assert_eq!(s.rc("n2", DRBD, "promote", &R0), 0, "nobody tells it");
-    assert!(matches!(s.world.conflicts()[..], [Conflict::Primary { .. }]));
+    std::assert_matches!(s.world.conflicts()[..], [Conflict::Primary { .. }]);
     s.world.set_link(s.now, "n1", "n2", true);
     assert!(s.world.conflicts().contains(&Conflict::SplitBrain { resource: "r0".into() }));
     let mount = [("device", "/dev/drbd/by-res/r0/0"), ("directory", "/d"), ("fstype", "ext4")];

@@ -239,7 +239,7 @@ pub fn timestamp(format: &str, moment: Moment) -> Option<String> {
     let second = i64::try_from(moment.epoch_s).ok()?;
     let at = jiff::Timestamp::from_second(second).ok()?;
     let offset = jiff::tz::Offset::from_seconds(moment.utc_offset_s).ok()?;
-    let at = at.to_zoned(jiff::tz::TimeZone::fixed(offset));
+    let at = at.to_zoned_datetime(jiff::tz::TimeZone::fixed(offset));
     // As date(1) prints it in the C locale.
     let config = Config::new().custom(PosixCustom::new());
     BrokenDownTime::from(&at).to_string_with_config(&config, rewritten(format, moment.micros)).ok()

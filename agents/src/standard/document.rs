@@ -273,11 +273,11 @@ mod tests {
     #[test]
     fn refuses_with_a_place() {
         assert_eq!(Element::parse("  "), Err(DocumentError::Empty));
-        assert!(matches!(Element::parse("<a><b></a>"), Err(DocumentError::Malformed { .. })));
-        assert!(matches!(Element::parse("<\n\r\n/>"), Err(DocumentError::Malformed { .. })));
-        assert!(matches!(Element::parse("<a>&nope;</a>"), Err(DocumentError::Malformed { at: 3, .. })));
+        std::assert_matches!(Element::parse("<a><b></a>"), Err(DocumentError::Malformed { .. }));
+        std::assert_matches!(Element::parse("<\n\r\n/>"), Err(DocumentError::Malformed { .. }));
+        std::assert_matches!(Element::parse("<a>&nope;</a>"), Err(DocumentError::Malformed { at: 3, .. }));
         assert!(Element::parse("<a b='c/>").unwrap_err().to_string().contains("not closed"));
-        assert!(matches!(Element::parse(&"<a>".repeat(100)), Err(DocumentError::TooDeep(_))));
-        assert!(matches!(Element::parse(&" ".repeat(SIZE_LIMIT + 1)), Err(DocumentError::TooLarge(_))));
+        std::assert_matches!(Element::parse(&"<a>".repeat(100)), Err(DocumentError::TooDeep(_)));
+        std::assert_matches!(Element::parse(&" ".repeat(SIZE_LIMIT + 1)), Err(DocumentError::TooLarge(_)));
     }
 }

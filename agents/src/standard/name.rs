@@ -171,12 +171,12 @@ mod tests {
 
     #[test]
     fn specifications_that_are_refused() {
-        assert!(matches!(AgentName::parse(""), Err(NameError::NoStandard(_))));
-        assert!(matches!(AgentName::parse(":x"), Err(NameError::NoStandard(_))));
-        assert!(matches!(AgentName::parse("ocf:pacemaker"), Err(NameError::NoType(_))));
-        assert!(matches!(AgentName::parse("ocf::Dummy"), Err(NameError::NoProvider(_))));
-        assert!(matches!(AgentName::parse("lsb"), Err(NameError::NoType(_))));
-        assert!(matches!(AgentName::parse("lsb::x"), Err(NameError::NoType(_))));
+        std::assert_matches!(AgentName::parse(""), Err(NameError::NoStandard(_)));
+        std::assert_matches!(AgentName::parse(":x"), Err(NameError::NoStandard(_)));
+        std::assert_matches!(AgentName::parse("ocf:pacemaker"), Err(NameError::NoType(_)));
+        std::assert_matches!(AgentName::parse("ocf::Dummy"), Err(NameError::NoProvider(_)));
+        std::assert_matches!(AgentName::parse("lsb"), Err(NameError::NoType(_)));
+        std::assert_matches!(AgentName::parse("lsb::x"), Err(NameError::NoType(_)));
     }
 
     #[test]

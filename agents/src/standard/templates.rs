@@ -64,8 +64,7 @@ fn pieces(script: &str) -> impl Iterator<Item = &str> {
     script.split_inclusive('\n').flat_map(|mut line| {
         let mut cut = Vec::new();
         while line.len() > 1023 {
-            let at = (0..=1023).rev().find(|at| line.is_char_boundary(*at)).unwrap_or(line.len());
-            let (piece, rest) = line.split_at(at);
+            let (piece, rest) = line.split_at(line.floor_char_boundary(1023));
             cut.push(piece);
             line = rest;
         }

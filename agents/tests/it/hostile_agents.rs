@@ -153,7 +153,7 @@ async fn invalid_meta_data() {
     let long = format!("<resource-agent name='A'>{}</resource-agent>", "<a/>".repeat(600_000));
     tell(long.as_bytes(), "0");
     let text = places.metadata(&agent).await.unwrap();
-    assert!(matches!(Metadata::parse(&text), Err(DocumentError::TooLarge(_))));
+    std::assert_matches!(Metadata::parse(&text), Err(DocumentError::TooLarge(_)));
     for (text, rc) in [("<resource-agent name='A'/>", "1"), ("", "0"), (" \n", "0")] {
         tell(text.as_bytes(), rc);
         assert!(places.metadata(&agent).await.is_err(), "{text:?} with exit {rc}");

@@ -37,7 +37,7 @@ fn a_host_has_one_timeout_for_agents_and_their_limits() {
         host.request(Duration::ZERO, start("ocf:own:Slow").timeout(limit)).unwrap();
         assert_eq!((host.poll_output(), host.poll_timeout()), (None, Some(limit.min(SECOND))));
         host.handle_timeout(limit.min(SECOND));
-        assert!(matches!(host.poll_output(), Some(Output::Finished(report)) if report.status == status));
+        std::assert_matches!(host.poll_output(), Some(Output::Finished(report)) if report.status == status);
         assert_eq!(host.poll_timeout(), None);
     }
 }

@@ -114,7 +114,7 @@ async fn time_without_writes(client: &Client, window: Range<Instant>) -> Result<
         }
     }
     acknowledged.push(window.end);
-    Ok(acknowledged.windows(2).map(|pair| pair[1] - pair[0]).filter(|gap| *gap > LONGEST_GAP).sum())
+    Ok(acknowledged.array_windows().map(|&[before, after]| after - before).filter(|gap| *gap > LONGEST_GAP).sum())
 }
 
 /// Reads a member's log, and also counts the lost leases; `None` if it never had one, like etcd's members.

@@ -123,7 +123,7 @@ fn main() {
                     let (state, payload) = (states[client % members].clone(), payload.clone());
                     move || {
                         let (state, payload) = (state.clone(), payload.clone());
-                        async move { assert!(matches!(state.command(payload).await, Outcome::Done { .. })) }
+                        async move { std::assert_matches!(state.command(payload).await, Outcome::Done { .. }) }
                     }
                 });
                 let ours = if only == Some("openraft") { None } else { Some(ours.await) };

@@ -32,7 +32,7 @@ pub(crate) fn with_criterion() {
             b.iter_custom(|rounds| {
                 let clients = inputs.clone().map(|(state, payload)| async move {
                     for _ in 0..rounds {
-                        assert!(matches!(state.command(payload.clone()).await, Outcome::Done { .. }));
+                        std::assert_matches!(state.command(payload.clone()).await, Outcome::Done { .. });
                     }
                 });
                 time(&runtime, clients)

@@ -1,6 +1,6 @@
 //! The named parts of the document [CB-3.2].
 
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use crate::xml::{Document, XmlNode};
 
@@ -61,7 +61,7 @@ impl<'a> Section<'a> {
         let cib = doc.find_name("cib")?;
         let mut found = None;
         for start in core::iter::once(root).chain(nested(doc, root)).filter(|&n| doc.name_ix(n) == Some(cib)) {
-            let mut level: SmallVec<XmlNode, 2> = smallvec![start];
+            let mut level: SmallVec<XmlNode, 2> = SmallVec::from([start]);
             for name in &path[1..] {
                 level = level.iter().flat_map(|&n| doc.children_named(n, name)).collect();
             }

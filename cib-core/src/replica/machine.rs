@@ -858,7 +858,7 @@ mod tests {
                 other => panic!("{content}: {other:?}"),
             }
             let followed = change_status(&mut follower, Operation::Modify, &content);
-            assert!(matches!(followed[..], [Output::Changed(Changed { patch: Some(_), .. })]));
+            std::assert_matches!(followed[..], [Output::Changed(Changed { patch: Some(_), .. })]);
             assert_eq!(bystander.cib().write(), follower.cib().write());
         }
     }

@@ -333,8 +333,8 @@ mod tests {
             let bytes = message.encode();
             assert_eq!(Message::decode(&bytes, 1 << 20).unwrap().encode(), bytes);
         }
-        assert!(matches!(Message::decode(b"<x/>", 100), Err(MessageError::Unknown(_))));
-        assert!(matches!(Message::decode(b"<cib_offer/>", 100), Err(MessageError::Malformed { .. })));
+        std::assert_matches!(Message::decode(b"<x/>", 100), Err(MessageError::Unknown(_)));
+        std::assert_matches!(Message::decode(b"<cib_offer/>", 100), Err(MessageError::Malformed { .. }));
         assert!(Message::decode(b"nonsense", 100).is_err());
         assert!(Message::decode(&[b' '; 200], 100).is_err());
     }

@@ -310,8 +310,8 @@ mod tests {
 
     #[test]
     fn a_broken_document_is_refused() {
-        assert!(matches!(first_files("<cib"), Err(Broken::Syntax(_))));
+        std::assert_matches!(first_files("<cib"), Err(Broken::Syntax(_)));
         let strange = "<cib validate-with=\"pacemaker-3.9\"><configuration><oops/></configuration></cib>";
-        assert!(matches!(first_files(strange), Err(Broken::Schema(_))));
+        std::assert_matches!(first_files(strange), Err(Broken::Schema(_)));
     }
 }

@@ -270,7 +270,6 @@ impl Comparison {
 
 /// Byte order of the lower-cased texts.
 fn compare_texts(a: &str, b: &str) -> Ordering {
-    let lower =
-        |text: &str| text.bytes().map(|byte| byte.to_ascii_lowercase()).collect::<smallvec::SmallVec<u8, 64>>();
+    let lower = |text: &str| text.bytes().map(|byte| byte.to_ascii_lowercase()).collect::<smallvec::SmallVec<u8, 64>>();
     lower(a).cmp(&lower(b))
 }

@@ -83,7 +83,7 @@ impl Document {
     pub(super) fn save_attrs(&mut self, n: XmlNode) {
         let is_saved = |journal: &Vec<Undo>| matches!(journal.last(), Some(Undo::Attrs(last, _)) if *last == n);
         if self.journal.as_ref().is_some_and(|journal| !is_saved(journal)) {
-            let old = SmallVec::from_slice(self.attr_slice(n));
+            let old = SmallVec::from(self.attr_slice(n));
             self.record(Undo::Attrs(n, old));
         }
     }

@@ -124,11 +124,7 @@ impl Document {
 }
 
 fn at_offset(text: &str, offset: usize, kind: XmlErrorKind) -> XmlError {
-    let mut offset = offset.min(text.len());
-    while !text.is_char_boundary(offset) {
-        offset -= 1;
-    }
-    let before = &text[..offset];
+    let before = &text[..text.floor_char_boundary(offset)];
     let line = memchr::memchr_iter(b'\n', before.as_bytes()).count() as u32 + 1;
     let column = before[before.rfind('\n').map_or(0, |i| i + 1)..].chars().count() as u32 + 1;
     XmlError { line, column, kind }

@@ -79,7 +79,7 @@ impl<'a> Parser<'a> {
 
     /// The offset of a piece of the source.
     fn offset(&self, piece: &str) -> usize {
-        (piece.as_ptr() as usize).wrapping_sub(self.source.as_ptr() as usize).min(self.source.len())
+        self.source.substr_range(piece).map_or(self.source.len(), |range| range.start)
     }
 
     pub(super) fn run(&mut self) -> Result<(), Fault> {

@@ -261,13 +261,13 @@ fn a_replayed_recording_has_the_recorded_digests() {
     let recording = std::fs::read_to_string(testkit::data("pacemaker-talk/life.txt")).unwrap();
     let (mut cib, mut requests, mut digests) = (Cib::empty_as_peer(), 0, 0);
     let lines: Vec<&str> = recording.lines().collect();
-    for pair in lines.windows(2).filter(|pair| pair[0].split_whitespace().nth(1) == Some("cib")) {
-        let message = Document::parse(pair[1]).unwrap();
+    for [head, body] in lines.array_windows().filter(|[head, _]| head.split_whitespace().nth(1) == Some("cib")) {
+        let message = Document::parse(body).unwrap();
         let root = message.root();
         if let Some(answer) = message.path(root, &["cib_calldata", "ping_response"]) {
-            assert_eq!(Some(cib.digest_as_peer().as_str()), message.attr(answer, "digest"), "{}", pair[0]);
+            assert_eq!(Some(cib.digest_as_peer().as_str()), message.attr(answer, "digest"), "{}", head);
             digests += 1;
-        } else if message.name(root) != "cib-reply" && (pair[0].contains("-> all") || pair[0].contains("-> rec1")) {
+        } else if message.name(root) != "cib-reply" && (head.contains("-> all") || head.contains("-> rec1")) {
             let request = Request::from_message(&message, root).unwrap();
             cib.try_perform_as_peer(&request).unwrap();
             requests += usize::from(request.operation.modifies());

@@ -47,7 +47,7 @@ impl Cluster {
         for Partition { members, .. } in &self.channel {
             let digests: Vec<_> =
                 members.iter().map(|m| (self.replicas[m].cib().version(), self.replicas[m].cib().digest())).collect();
-            assert!(digests.windows(2).all(|w| w[0] == w[1]), "seed {seed}: {digests:?}");
+            assert!(digests.array_windows().all(|[a, b]| a == b), "seed {seed}: {digests:?}");
             assert!(members.iter().all(|m| self.replicas[m].status().phase == Phase::Synchronized), "seed {seed}");
         }
     }

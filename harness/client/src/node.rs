@@ -219,7 +219,7 @@ impl NodeClient {
             request.user = Some(user.clone());
         }
         if request.operation.modifies() && clock::calendar().is_none() {
-            request.written = Some(jiff::Zoned::now().strftime("%a %b %e %H:%M:%S %Y").to_string());
+            request.written = Some(jiff::ZonedDateTime::now().strftime("%a %b %e %H:%M:%S %Y").to_string());
         }
         let answer = self.ask(Request::Cib { command: request.to_message().write() });
         if request.operation.modifies() {

@@ -19,7 +19,7 @@ use harness_client::history::{is_secret, without_secrets};
 use harness_client::resource_agents::SystemAgents;
 use harness_client::{cleanup_requests, instances, risks};
 use harness_drive::cluster::Request;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Lines of the shell.
@@ -35,7 +35,7 @@ impl Plan {
     ///
     /// # Errors
     /// What is wrong with one, in the shell's words.
-    pub(super) fn read(text: &str) -> Result<Plan, Markup> {
+    pub(super) fn read(text: &str) -> Result<Plan, Html> {
         let mut plan = Plan { lines: Vec::new(), words: Vec::new() };
         for line in logical_lines(text).into_iter().filter(|line| !line.is_comment()) {
             let text = line.text.trim();
@@ -74,9 +74,9 @@ pub(super) struct Draft {
     /// The output of its commands.
     pub(super) said: Vec<String>,
     /// Why it cannot be made.
-    pub(super) refused: Option<Markup>,
+    pub(super) refused: Option<Html>,
     /// Warnings about the result, which the user has to confirm.
-    pub(super) doubts: Vec<Markup>,
+    pub(super) doubts: Vec<Html>,
     /// Requests to the node in addition to the CIB change.
     pub(super) orders: Vec<Request>,
     /// Resources that have to be stopped before the rest is done.
@@ -98,7 +98,11 @@ pub(super) fn draft(plan: &Plan, before: &Document, here: Option<&str>, places: 
             _ => Ok(()),
         };
         if let Err(refused) = done.and_then(|()| draft.step(&words, here, &agents)) {
-            draft.refused = Some(if refused.0.is_empty() { t!("no-change-command", line = line) } else { refused });
+            draft.refused = Some(if refused.clone().into_string().is_empty() {
+                t!("no-change-command", line = line)
+            } else {
+                refused
+            });
             return draft;
         }
     }
@@ -175,7 +179,7 @@ impl Draft {
         halted
     }
 
-    fn step(&mut self, words: &[&str], here: Option<&str>, agents: &dyn Agents) -> Result<(), Markup> {
+    fn step(&mut self, words: &[&str], here: Option<&str>, agents: &dyn Agents) -> Result<(), Html> {
         match words {
             ["resource", verb @ ("cleanup" | "refresh"), rest @ ..] => return self.clean_up(verb, rest),
             ["resource", "restart", id] => return self.restart(id),
@@ -187,7 +191,7 @@ impl Draft {
         (circumstances.now, circumstances.agents) = (Some(local_now()), agents);
         // The shell would ask; here the preview shows it.
         (circumstances.here, circumstances.children) = (here.map(str::to_owned), Children::Always);
-        let outcome = command(&mut self.after, words, &mut circumstances).ok_or_else(Markup::default)?;
+        let outcome = command(&mut self.after, words, &mut circumstances).ok_or_else(Html::default)?;
         let said: Vec<String> =
             outcome.said.iter().map(Said::to_string).filter(|text| !text.trim().is_empty()).collect();
         if !outcome.done {
@@ -202,7 +206,7 @@ impl Draft {
     }
 
     /// Stops the resource, and then restores the configuration.
-    fn restart(&mut self, id: &str) -> Result<(), Markup> {
+    fn restart(&mut self, id: &str) -> Result<(), Html> {
         if Running::new(&self.after).places(id).is_empty() {
             return Err(t!("restart-stopped", resource = id));
         }
@@ -214,7 +218,7 @@ impl Draft {
     }
 
     /// As the shell does it: with the attribute `terminate`, which the copy gets for the preview.
-    fn fence(&mut self, name: &str) -> Result<(), Markup> {
+    fn fence(&mut self, name: &str) -> Result<(), Html> {
         let cib = &mut self.after;
         let status = cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status));
         let state = { status }.find(|&state| cib.attr(state, "uname") == Some(name));
@@ -237,7 +241,7 @@ impl Draft {
     }
 
     /// Clears failures and probes the resource again. In the copy they are simply removed.
-    fn clean_up(&mut self, verb: &str, arguments: &[&str]) -> Result<(), Markup> {
+    fn clean_up(&mut self, verb: &str, arguments: &[&str]) -> Result<(), Html> {
         let words: Vec<&str> = arguments.iter().copied().filter(|word| *word != "force").collect();
         let (resource, node) = (words.first().copied(), words.get(1).copied());
         if let Some(id) = resource.filter(|id| Configuration::new(&self.after).find_resource(id).is_none()) {
@@ -286,7 +290,7 @@ impl Draft {
 }
 
 /// The choices that give up a guarantee, and the nodes that cannot be fenced, if a change brings them about.
-fn new_risks(before: &Document, after: &Document) -> Vec<Markup> {
+fn new_risks(before: &Document, after: &Document) -> Vec<Html> {
     let mut new = risks::of(after, None);
     if new.lines().next().is_some() {
         let old = risks::of(before, None);
@@ -310,7 +314,7 @@ fn running_among(cib: &Document, ids: &[&str]) -> Vec<String> {
 }
 
 /// Like the shell, requires running resources to be stopped first.
-fn protect_running(cib: &Document, ids: &[&str]) -> Result<(), Markup> {
+fn protect_running(cib: &Document, ids: &[&str]) -> Result<(), Html> {
     match running_among(cib, ids) {
         running if running.is_empty() => Ok(()),
         running => Err(t!("delete-running", resource = running.join(", "))),
@@ -423,7 +427,10 @@ mod tests {
         assert!(after(&cluster(), "configure property dc-deadtime=bananas").refused.is_some());
         assert!(after(&cluster(), "configure property stonith-watchdog-timeout=bananas").refused.is_some());
         let off = after(&cluster(), "configure property stonith-enabled=no");
-        assert!(off.refused.is_none() && off.doubts.iter().any(|doubt| doubt.0.starts_with("stonith-enabled=false: ")));
+        assert!(
+            off.refused.is_none()
+                && off.doubts.iter().any(|doubt| doubt.clone().into_string().starts_with("stonith-enabled=false: "))
+        );
     }
 
     #[test]

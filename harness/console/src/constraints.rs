@@ -247,7 +247,7 @@ fn ties(cib: &Document, node: XmlNode, verb: &'static Verb) -> Vec<Dependency> {
     for (members, is_sequence) in &sets {
         let width = if *is_sequence { members.len().min(1) } else { members.len() };
         pairs.extend(members[..width].iter().flat_map(|&member| before.iter().map(move |&on| (member, on))));
-        pairs.extend(members.windows(2).filter(|_| *is_sequence).map(|two| (two[1], two[0])));
+        pairs.extend(members.array_windows().filter(|_| *is_sequence).map(|&[on, member]| (member, on)));
         before = &members[members.len() - width..];
     }
     pairs

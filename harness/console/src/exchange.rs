@@ -53,7 +53,7 @@ pub(super) struct Reply {
 }
 
 impl Reply {
-    pub(super) fn page(html: maud::Markup) -> Reply {
+    pub(super) fn page(html: maud::Html) -> Reply {
         Reply::of("text/html; charset=utf-8", html.into_string())
     }
 

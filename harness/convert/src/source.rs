@@ -52,8 +52,10 @@ fn without_comments(bytes: &[u8], is_xml: bool) -> Vec<u8> {
     for line in bytes.split_inclusive(|b| *b == b'\n') {
         let foreign = line.iter().position(|b| !b.is_ascii()).unwrap_or(line.len());
         let before = &line[..foreign];
-        let comment =
-            before.iter().position(|b| matches!(b, b'#' | b'!')).or_else(|| before.windows(2).position(|w| w == b"//"));
+        let comment = before
+            .iter()
+            .position(|b| matches!(b, b'#' | b'!'))
+            .or_else(|| before.array_windows().position(|w| w == b"//"));
         match comment {
             Some(start) if foreign < line.len() => {
                 out.extend_from_slice(&line[..start]);
@@ -177,7 +179,7 @@ fn alternatives(pattern: &str) -> Result<Vec<String>, Error> {
             continue;
         };
         let (before, after) = (&pattern[..bounds[0]], &pattern[bounds[bounds.len() - 1] + 1..]);
-        open.extend(bounds.windows(2).rev().map(|part| [before, &pattern[part[0] + 1..part[1]], after].concat()));
+        open.extend(bounds.array_windows().rev().map(|&[from, to]| [before, &pattern[from + 1..to], after].concat()));
     }
     Ok(done)
 }

@@ -14,7 +14,7 @@ use harness_shell::internal::ReportOptions;
 use harness_shell::internal::difference::unified;
 use harness_shell::internal::texts::{configuration_text, status_text};
 use harness_tool::reading;
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use policy_core::display::report::printable;
 use regex::Regex;
 use serde::{Deserialize, Serialize};
@@ -63,7 +63,7 @@ impl HistorySettings {
     fn period(&self) -> Period {
         match self.source {
             None if self.period == Period::default() => {
-                Period { from: Some(Zoned::now().timestamp().as_millisecond() - DAY), to: None }
+                Period { from: Some(ZonedDateTime::now().timestamp().as_millisecond() - DAY), to: None }
             }
             _ => self.period,
         }
@@ -599,7 +599,7 @@ pub(super) fn source(session: &mut Session, arguments: &[String]) -> Result {
 }
 
 pub(super) fn limit(session: &mut Session, arguments: &[String]) -> Result {
-    let now = Zoned::now();
+    let now = ZonedDateTime::now();
     let times = arguments.iter().map(|word| parse_time(word, &now)).collect::<Result<Vec<_>, _>>()?;
     if let [from, to] = times[..]
         && from >= to
@@ -665,7 +665,7 @@ pub(super) fn session(session: &mut Session, arguments: &[String]) -> Result {
             names.iter().for_each(|name| println!("{name}"));
         }
         (Some("pack"), name) => {
-            let name = name.unwrap_or_else(|| Zoned::now().strftime("history-%Y%m%d-%H%M%S").to_string());
+            let name = name.unwrap_or_else(|| ZonedDateTime::now().strftime("history-%Y%m%d-%H%M%S").to_string());
             keep(session, PathBuf::from(name), false)?;
         }
         (Some("save" | "update"), Some(name)) => {

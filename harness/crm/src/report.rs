@@ -19,7 +19,7 @@ pub(super) fn report(session: &mut Session, arguments: &[String]) -> Result {
 /// `report [FILE]`.
 fn of_file(session: &mut Session, arguments: &[String]) -> Result {
     let cib = session.read_cib()?;
-    let now = jiff::Zoned::now();
+    let now = jiff::ZonedDateTime::now();
     // After the translation, every letter but these has a value.
     let words = harness_shell::internal::translated(arguments);
     let has_value = |word: &String| word.len() == 2 && word.starts_with('-') && !word.ends_with(['S', 'Z', 'h', 'd']);

@@ -97,7 +97,7 @@ mod tests {
         let text = r#"<cib validate-with="pacemaker-99.0" admin_epoch="0" epoch="1" num_updates="0"/>"#;
         for only_actions in [false, true] {
             let error = played(text, false, false, only_actions).unwrap_err();
-            assert!(matches!(&error, Error::Command(text) if text.contains("pacemaker-99.0")), "{error:?}");
+            std::assert_matches!(&error, Error::Command(text) if text.contains("pacemaker-99.0"));
         }
     }
 }

@@ -66,7 +66,7 @@ pub(super) fn ticket(session: &mut Session, arguments: &[String]) -> Result {
                     let time = jiff::Timestamp::from_second(seconds).unwrap_or_default();
                     println!(
                         "ticket {id} last time granted on {}",
-                        time.to_zoned(jiff::tz::TimeZone::system()).strftime("%a %b %e %H:%M:%S %Y")
+                        time.to_zoned_datetime(jiff::tz::TimeZone::system()).strftime("%a %b %e %H:%M:%S %Y")
                     );
                 }
                 None => println!("ticket {id} was never granted"),

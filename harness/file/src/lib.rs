@@ -96,9 +96,7 @@ impl Replacement {
 
 /// The temporary name that [`Replacement::staged`] uses: `path` with `.new` appended.
 pub fn staged_path(path: &Path) -> PathBuf {
-    let mut name = path.as_os_str().to_owned();
-    name.push(".new");
-    name.into()
+    path.with_added_extension("new")
 }
 
 /// The directory that contains `path`, which may be a bare file name.

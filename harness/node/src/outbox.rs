@@ -72,7 +72,7 @@ mod tests {
         let mut outbox = Outbox::default();
         ["first", "last"].into_iter().for_each(|it| outbox.push(it));
         assert_eq!(outbox.begin_batch(), 2);
-        assert!(matches!(outbox.pop(), Some(EventOr::Output("first"))));
+        std::assert_matches!(outbox.pop(), Some(EventOr::Output("first")));
         outbox.push("nested");
         assert_eq!(outbox.begin_batch(), 1);
         assert_eq!(outbox.take(), ["nested", "last"]);

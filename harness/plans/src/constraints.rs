@@ -60,7 +60,10 @@ fn pairs_of_sets(m: &Model, constraint: Element) -> Vec<(Side, Side)> {
             _ => stages.extend(members.map(Vec::from_iter)),
         }
     }
-    stages.windows(2).flat_map(|it| it[0].iter().flat_map(|&a| it[1].iter().map(move |&b| (a, b)))).collect()
+    stages
+        .array_windows()
+        .flat_map(|[first, then]| first.iter().flat_map(|&a| then.iter().map(move |&b| (a, b))))
+        .collect()
 }
 
 pub(crate) fn orderings(m: &Model) -> Vec<Ordering> {
@@ -88,9 +91,9 @@ pub(crate) fn orderings(m: &Model) -> Vec<Ordering> {
     }
     for group in m.resources.iter().filter(|it| it.group().is_some_and(|group| group.ordered)) {
         let local = !group.is(ResourceFlags::UNIQUE);
-        for pair in group.children.windows(2).filter(|_| !local || group.instance == Some(0)) {
+        for &[first, then] in group.children.array_windows().filter(|_| !local || group.instance == Some(0)) {
             for role in [Role::Started, Role::Promoted] {
-                all.push(Ordering { first: (pair[0], role), then: (pair[1], role), symmetric: true, local });
+                all.push(Ordering { first: (first, role), then: (then, role), symmetric: true, local });
             }
         }
     }
@@ -107,8 +110,8 @@ pub(crate) fn colocations(m: &Model) -> Vec<(Side, Side, bool)> {
         Some((dependent, side(m, attr("with-rsc"), attr("with-rsc-role"))?, score > 0))
     };
     let groups = m.resources.iter().filter(|it| it.group().is_some_and(|group| group.colocated));
-    let members = groups.flat_map(|group| group.children.windows(2));
-    let implied = members.map(|pair| ((pair[1], Role::Started), (pair[0], Role::Started), true));
+    let members = groups.flat_map(|group| group.children.array_windows());
+    let implied = members.map(|&[primary, dependent]| ((dependent, Role::Started), (primary, Role::Started), true));
     elements(m, "rsc_colocation").filter_map(read).chain(implied).collect()
 }
 

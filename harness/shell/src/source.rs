@@ -346,7 +346,7 @@ mod tests {
         let live = Source::of(&around(folder.path(), &[("CIB_file", "")]), None);
         assert!(live.is_live() && live.overwrite("<cib/>").is_err());
         let elsewhere = Source::of(&around(folder.path(), &[("CIB_port", "1")]), None);
-        assert!(matches!(elsewhere.perform(&bump()), Err(Unavailable::Elsewhere)));
+        std::assert_matches!(elsewhere.perform(&bump()), Err(Unavailable::Elsewhere));
     }
 
     #[test]

@@ -220,10 +220,10 @@ async fn a_map_is_the_same_everywhere() {
     // A late member gets a snapshot, and sees only the latest value.
     let mut changes = three.current().await.unwrap().watch("t").await;
     let done = timeout(TIMEOUT, one.put("tea", "3")).await.expect("an outcome");
-    assert!(matches!(done, Outcome::Done { .. }), "{done:?}");
+    std::assert_matches!(done, Outcome::Done { .. });
     let read = two.current().await.unwrap().get("tea").await.expect("written before");
     assert_eq!(read.value, "3");
-    assert!(matches!(two.replace("tea", read.version, "4").await, Outcome::Done { .. }));
+    std::assert_matches!(two.replace("tea", read.version, "4").await, Outcome::Done { .. });
     let late = one.replace("tea", read.version, "5").await;
     assert_eq!(late, Outcome::Refused(Refusal::Changed { key: "tea".into() }));
     assert!(late.done().unwrap_err().to_string().contains("the entry tea "));
@@ -238,7 +238,7 @@ async fn a_minority_refuses_writes() {
     let members = members(port());
     let fleet = Fleet::join(Config::new("n1").members(members)).await.unwrap();
     let outcome = timeout(TIMEOUT, fleet.map("a").put("b", "c")).await.expect("an outcome");
-    assert!(matches!(outcome, Outcome::Refused(_)), "{outcome:?}");
+    std::assert_matches!(outcome, Outcome::Refused(_));
     let mut candidate = fleet.exactly_one("a");
     assert!(timeout(Duration::from_secs(2), candidate.turn()).await.is_err());
 }
@@ -262,7 +262,7 @@ async fn committed_writes_survive_a_full_restart() {
         });
         let known = known.await.expect("a majority");
         assert_eq!(known.map(|entry| entry.value), (round > 0).then(|| "0".into()));
-        assert!(matches!(map.put("round", round.to_string()).await, Outcome::Done { .. }));
+        std::assert_matches!(map.put("round", round.to_string()).await, Outcome::Done { .. });
         for fleet in fleets {
             fleet.leave().await;
         }
@@ -518,7 +518,7 @@ fn a_slow_state_costs_no_membership_and_no_lease() {
         let mut views = fleets[0].views();
         views.next().await;
         let done = timeout(TIMEOUT, states[1].command("x")).await.unwrap().in_time();
-        assert!(matches!(&done, Outcome::Done { reply, .. } if reply == "x"), "{done:?}");
+        std::assert_matches!(&done, Outcome::Done { reply, .. } if reply == "x");
         let news = timeout(Duration::from_millis(100), views.next()).await;
         deadline(news.is_err(), &format!("a member has timed out: {news:?}"));
         deadline(!kept.is_finished(), "the lease was lost");

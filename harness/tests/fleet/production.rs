@@ -212,7 +212,7 @@ pub(super) fn names_are_waited_for_and_followed() {
         names.set("pod-1.set", &[2]);
         let (zero, one) = (early.await.unwrap().unwrap(), join("pod-1").await.unwrap());
         let kept = keep_leading(&zero).await;
-        assert!(matches!(&zero.view().troubles[..], [Trouble::Unresolved { member, .. }] if member == "pod-2"));
+        std::assert_matches!(&zero.view().troubles[..], [Trouble::Unresolved { member, .. }] if member == "pod-2");
         assert_eq!(zero.view().missing, ["pod-2"], "it keeps its vote");
 
         names.set("pod-2.set", &[3]);
@@ -275,7 +275,7 @@ pub(super) fn three_voters_serve_a_hundred_watchers() {
         for value in ["1", "2"] {
             assert_eq!(changes.next().await.unwrap().entry.unwrap().value, value);
         }
-        assert!(matches!(news.next().await, Some(News::Event { from, .. }) if from == "n1"));
+        std::assert_matches!(news.next().await, Some(News::Event { from, .. }) if from == "n1");
         assert_eq!(watcher.replicated("count", Count::default()).await.unwrap().read(|count| count.0).await, Some(7));
         assert_eq!(watcher.map("test").put("key", "3").await, Outcome::Refused(Refusal::ReadOnly));
         assert_eq!(watcher.lock("a").await.err(), Some(Refusal::ReadOnly));

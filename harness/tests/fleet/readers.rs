@@ -34,8 +34,8 @@ pub(super) async fn readers_that_lag_are_told_so_and_get_the_latest_values() {
         deleted.lagged && deleted.key == "deleted" && deleted.entry.is_none() && last.entry.unwrap().value == "last"
     );
     fleet.publish("small", "").await.done().unwrap();
-    assert!(matches!(events.next().await, Some(News::Gap { .. })));
-    assert!(matches!(events.next().await, Some(News::Event { topic, .. }) if topic == "small"));
+    std::assert_matches!(events.next().await, Some(News::Gap { .. }));
+    std::assert_matches!(events.next().await, Some(News::Event { topic, .. }) if topic == "small");
 }
 
 #[tokio::main(flavor = "current_thread")]

@@ -39,7 +39,7 @@ async fn typed_data(fleets: &[Fleet; 3]) {
     for fleet in fleets {
         let sum = fleet.state("sum", Sum(0)).await.unwrap();
         assert_eq!(sum.command_once("order-1", &5).await, Ok(5));
-        assert!(matches!(sum.command(&-1).await, Err(RequestError::Refused(Refusal::Version { .. }))));
+        std::assert_matches!(sum.command(&-1).await, Err(RequestError::Refused(Refusal::Version { .. })));
         assert_eq!(sum.read_current(|sum| sum.0).await, Ok(5));
     }
 }
@@ -56,7 +56,7 @@ async fn jobs(fleets: &[Fleet; 3]) {
     let letter = new.dead_letters(10).await.unwrap().remove(0);
     assert!(letter.reason().starts_with("cannot decode u32"), "{}", letter.reason());
     letter.requeue().await.unwrap();
-    assert!(matches!(letter.discard().await, Err(RequestError::Refused(Refusal::Missing { .. }))));
+    std::assert_matches!(letter.discard().await, Err(RequestError::Refused(Refusal::Missing { .. })));
     let attempt = new.next().await.unwrap();
     assert_eq!((attempt.job(), attempt.number(), attempt.id()), (Ok("alice".into()), 1, letter.id()));
     attempt.done().await.unwrap();

@@ -74,8 +74,8 @@ pub(super) async fn a_damaged_or_old_directory_makes_no_majority_and_is_repaired
         let (n2, n3) = (site.join(2).await, site.join(3).await);
         until("they meet", async || n2.view().members.len() == 2).await;
         let view = n2.health().await.view;
-        assert!(matches!(view.standing, Primary::NoMemory { .. }), "{fault} {file}: {view}");
-        assert!(matches!(&view.troubles[..], [Trouble::Damaged { file, .. }] if *file == path), "{view}");
+        std::assert_matches!(view.standing, Primary::NoMemory { .. }, "{fault} {file}: {view}");
+        std::assert_matches!(&view.troubles[..], [Trouble::Damaged { file, .. }] if *file == path, "{view}");
         let n1 = site.join(1).await;
         together(&[&n1, &n2, &n3]).await;
         assert_eq!((value(&n2).await, n2.view().troubles), (Some("after".into()), vec![]));
@@ -94,7 +94,7 @@ pub(super) async fn a_foreign_directory_is_refused_untouched() {
     let (wrong, before) = (site.config(3).state_dir(twin.dir(3)), files(&twin.dir(3)));
 
     let refused = Fleet::join(wrong.clone().cluster("other")).await.unwrap_err();
-    assert!(matches!(refused, JoinError::Store(StoreError::Foreign { .. })), "{refused}");
+    std::assert_matches!(refused, JoinError::Store(StoreError::Foreign { .. }), "{refused}");
     assert!(files(&twin.dir(3)) == before);
 
     let n3 = Fleet::join(wrong).await.unwrap();
@@ -150,10 +150,10 @@ pub(super) async fn a_fleet_with_a_damaged_majority_stops_and_is_restored_from_a
     until("they say why", async || all[2].view().to_string().contains("2 of 3 state directories are damaged")).await;
     leave(all).await;
 
-    assert!(matches!(Fleet::restore(&site.config(3), &backup).await, Err(BackupError::NotEmpty(_))));
+    std::assert_matches!(Fleet::restore(&site.config(3), &backup).await, Err(BackupError::NotEmpty(_)));
     assert_eq!(Fleet::restore(&new.config(3), &backup).await.unwrap(), at);
     truncate(&backup);
-    assert!(matches!(Fleet::restore(&new.config(1), &backup).await, Err(BackupError::Invalid { .. })));
+    std::assert_matches!(Fleet::restore(&new.config(1), &backup).await, Err(BackupError::Invalid { .. }));
     let all = new.start().await;
     assert_eq!(value(&all[0]).await.unwrap(), "saved");
     assert_eq!(all[1].queue("jobs").next().await.unwrap().payload(), "job");
@@ -171,7 +171,7 @@ pub(super) async fn empty_members_of_an_existing_fleet_wait_for_their_volumes() 
     let unmounted = async |n| Fleet::join(site.config(n).state_dir(site.dir(10 + n)).existing_fleet()).await.unwrap();
     let (n1, n2) = (unmounted(1).await, unmounted(2).await);
     until("they meet", async || n1.view().members.len() == 2).await;
-    assert!(matches!(n1.view().standing, Primary::NoMemory { remember: 0, .. }), "{}", n1.view());
+    std::assert_matches!(n1.view().standing, Primary::NoMemory { remember: 0, .. }, "{}", n1.view());
     assert!(n1.lock_within("one", LONG * 2).await.is_err());
     let n3 = site.join(3).await;
     until("all meet", async || n3.view().members.len() == 3).await;

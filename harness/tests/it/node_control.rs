@@ -161,7 +161,7 @@ fn a_node_runs_resources_answers_tools_remembers_and_leaves_in_order() {
         }
     }
     let get = Request::Get { map: MapName::Icmap, keys: vec!["my.key".into()] };
-    assert!(matches!(running.client().ask(get).unwrap(), Answer::Keys(keys) if keys.len() == 1));
+    std::assert_matches!(running.client().ask(get).unwrap(), Answer::Keys(keys) if keys.len() == 1);
 
     // a change is on disk before it is answered
     let xml = format!(
@@ -175,9 +175,12 @@ fn a_node_runs_resources_answers_tools_remembers_and_leaves_in_order() {
 
     // refusals
     assert_ne!(running.merge("resources", "<resources><nonsense id='x'/></resources>"), 0);
-    assert!(matches!(running.ask(Ask::Cib { command: "no xml".into() }), Said::Refused { .. }));
-    assert!(matches!(running.ask(Ask::Standby { node: "who".into(), on: true }), Said::Refused { .. }));
-    assert!(matches!(running.ask(Ask::Fence { target: "only".into(), action: "dance".into() }), Said::Refused { .. }));
+    std::assert_matches!(running.ask(Ask::Cib { command: "no xml".into() }), Said::Refused { .. });
+    std::assert_matches!(running.ask(Ask::Standby { node: "who".into(), on: true }), Said::Refused { .. });
+    std::assert_matches!(
+        running.ask(Ask::Fence { target: "only".into(), action: "dance".into() }),
+        Said::Refused { .. }
+    );
     let mut rude = UnixStream::connect(running.socket()).unwrap();
     rude.write_all(b"{\"version\":\n").unwrap();
     let mut said = String::new();
@@ -315,7 +318,7 @@ fn a_node_that_cannot_write_goes_on_and_acknowledges_a_change_when_it_is_stored(
     assert!(running.status().quorate, "the node goes on");
     std::fs::remove_dir(&obstacle).unwrap();
     let answer = asked.join().unwrap();
-    assert!(matches!(answer, Ok(Answer::Cluster(Said::Cib { code: 0, .. }))), "{answer:?}");
+    std::assert_matches!(answer, Ok(Answer::Cluster(Said::Cib { code: 0, .. })));
     assert!(std::fs::read_to_string(folder.path().join("state/cib.xml")).unwrap().contains("s-v"));
     running.leave().unwrap();
 }

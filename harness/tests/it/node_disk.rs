@@ -85,7 +85,7 @@ impl Alone {
         let answered = self.replies.len() + 1;
         self.ask(value);
         self.until(|alone| alone.replies.len() == answered);
-        assert!(matches!(self.replies.last(), Some(Reply::Cib { result: Ok(()), .. })), "{:?}", self.replies);
+        std::assert_matches!(self.replies.last(), Some(Reply::Cib { result: Ok(()), .. }), "{:?}", self.replies);
         self.steps[before..].to_vec()
     }
 

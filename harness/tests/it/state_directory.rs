@@ -78,7 +78,7 @@ fn a_backup_returns_as_it_was() {
     let before = all(folder.path());
     let disk = Disk::open(folder.path()).unwrap();
     let archive = backup(folder.path());
-    assert!(matches!(restore(folder.path(), archive.as_slice()), Err(RestoreError::Disk(DiskError::InUse(_)))));
+    std::assert_matches!(restore(folder.path(), archive.as_slice()), Err(RestoreError::Disk(DiskError::InUse(_))));
     drop(disk);
     // The node has continued with another configuration, more rings and more starts.
     for (name, text) in [("cib.xml", "<cib epoch='9'/>"), ("ringid", "72\n"), ("lives", "8\n"), ("other", "x")] {
@@ -201,7 +201,7 @@ fn an_invalid_backup_changes_nothing() {
 fn there_must_be_something_to_save() {
     let folder = tempfile::tempdir().unwrap();
     for place in [folder.path().to_owned(), folder.path().join("none")] {
-        assert!(matches!(save(&place, "n1", Vec::new()), Err(BackupError::Nothing(_))));
+        std::assert_matches!(save(&place, "n1", Vec::new()), Err(BackupError::Nothing(_)));
         assert!(!place.join("lock").exists());
     }
 }

@@ -216,8 +216,8 @@ fn deep_colocations_do_not_overflow_the_stack() {
         }
     }
     let cases = [
-        (true, (all.clone(), names.windows(2).map(|pair| with(&pair[1], &pair[0])).collect())),
-        (true, (all.clone(), names.windows(2).map(|pair| with(&pair[0], &pair[1])).collect())),
+        (true, (all.clone(), names.array_windows().map(|[a, b]| with(b, a)).collect())),
+        (true, (all.clone(), names.array_windows().map(|[a, b]| with(a, b)).collect())),
         // The members of a group are summed up.
         (false, (format!(r#"<group id="g">{all}</group>"#), String::new())),
         (true, lattice),

@@ -225,7 +225,7 @@ fn only_an_idle_node_can_be_removed() {
     let running = || applied(with(&["m1", "m2"], &["db"]).running("db", "m1"));
     let lost = || running().fence_device("power", "fence_demo").lost("m1");
     for cluster in [running().remove("m1"), running().standby("m1").remove("m1"), lost().remove("m1")] {
-        assert!(matches!(cluster.plan(NOW), Err(ClusterError::NodeInUse { name, .. }) if name == "m1"));
+        std::assert_matches!(cluster.plan(NOW), Err(ClusterError::NodeInUse { name, .. }) if name == "m1");
     }
     for cluster in [running().offline("m1"), running().lost("m1"), applied(running().standby("m1")), applied(lost())] {
         let plan = cluster.clone().remove("m1").plan(NOW).unwrap();
@@ -246,7 +246,7 @@ fn a_service_on_a_removed_remote_node_is_not_forgotten() {
             Ok(plan) => {
                 assert!(stage(&plan, "stop db").is_some_and(|stop| Some(stop) < stage(&plan, "start db")), "{plan:?}")
             }
-            Err(error) => assert!(matches!(error, ClusterError::NodeInUse { .. }), "{error}"),
+            Err(error) => std::assert_matches!(error, ClusterError::NodeInUse { .. }, "{error}"),
         }
     }
 }
@@ -258,7 +258,7 @@ fn a_cleanup_does_not_forget_that_a_service_may_run() {
         let cleaned = cluster.failed("db", "m1").cleanup("db", "m1");
         let plan = cleaned.plan(NOW).unwrap();
         assert!(stage(&plan, "probe db on m1").unwrap() < stage(&plan, "start db on m2").unwrap());
-        assert!(matches!(cleaned.remove("m1").plan(NOW), Err(ClusterError::NodeInUse { .. })));
+        std::assert_matches!(cleaned.remove("m1").plan(NOW), Err(ClusterError::NodeInUse { .. }));
     }
 }
 

@@ -414,7 +414,7 @@ impl Membership {
                 return Err(Problem::CryptoNeedsKnet.into());
             }
         }
-        debug_assert!(matches!(totem.link_mode, LinkMode::Passive | LinkMode::Active | LinkMode::RoundRobin));
+        std::debug_assert_matches!(totem.link_mode, LinkMode::Passive | LinkMode::Active | LinkMode::RoundRobin);
         Ok(())
     }
 }

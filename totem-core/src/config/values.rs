@@ -117,7 +117,7 @@ mod tests {
     fn a_ring_must_wait_for_the_arbiter_as_long_as_that_waits_for_a_lost_node() {
         let with = |keys| remarks(2, "", &format!("device {{\nmodel: net\n{keys}\nnet {{\nhost: a\n}}\n}}"), "");
         for (keys, needed) in [("timeout: 90000", "above 108000"), ("sync_timeout: 5000", "above 12000")] {
-            assert!(matches!(&with(keys)[..], [told] if told.ends_with(needed)), "{:?}", with(keys));
+            std::assert_matches!(&with(keys)[..], [told] if told.ends_with(needed), "{:?}", with(keys));
         }
         assert_eq!([with(""), with("timeout: 90000\nsync_timeout: 120000")].concat(), [""; 0]);
     }

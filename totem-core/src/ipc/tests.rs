@@ -198,8 +198,9 @@ fn root_and_those_named_may_connect_once_there_is_a_ring() {
     let id = node.connect(Service::Cmap, 0);
     node.send(id, &named(0, 297, b"uidgid.gid.8", &[(280, &[1]), (288, &[2]), (296, &[1])]));
     node.run(1);
-    assert!(
-        matches!(node.outputs[..], [.., Output::Guests(_), Output::Response(..)]),
+    std::assert_matches!(
+        node.outputs[..],
+        [.., Output::Guests(_), Output::Response(..)],
         "who is answered can rely on it"
     );
     assert_eq!(admitted(&node), [true, true, true, false, true]);

@@ -115,7 +115,7 @@ impl Signer {
 
     fn sign(&self, bytes: &[u8]) -> SmallVec<u8, 64> {
         fn with<M: Mac + Clone>(mac: &M, bytes: &[u8]) -> SmallVec<u8, 64> {
-            SmallVec::from_slice(&mac.clone().chain_update(bytes).finalize().into_bytes())
+            SmallVec::from(&mac.clone().chain_update(bytes).finalize().into_bytes()[..])
         }
         match self {
             Signer::None => SmallVec::new(),

@@ -148,11 +148,11 @@ mod tests {
         assert_eq!(long.len(), 2);
         outbox.push_packet(packet(2, 1, barrier));
         outbox.push_packet(packet(1, 2, long.remove(0)));
-        assert!(matches!(outbox.pop_front(), Some(Output::Configuration(_))));
-        assert!(matches!(outbox.pop_front(), Some(Output::Message(m)) if &m.payload[..] == b"barrier"));
+        std::assert_matches!(outbox.pop_front(), Some(Output::Configuration(_)));
+        std::assert_matches!(outbox.pop_front(), Some(Output::Message(m)) if &m.payload[..] == b"barrier");
         assert!(outbox.synchronized());
         assert!(outbox.pop_front().is_none());
         outbox.push_packet(packet(1, 3, long.remove(0)));
-        assert!(matches!(outbox.pop_front(), Some(Output::Message(m)) if m.payload[..] == [7; 150]));
+        std::assert_matches!(outbox.pop_front(), Some(Output::Message(m)) if m.payload[..] == [7; 150]);
     }
 }

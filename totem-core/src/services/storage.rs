@@ -287,7 +287,7 @@ mod tests {
     fn records_in_another_order_are_damage() {
         let (mut file, commits) = written();
         file[commits[0].0..commits[2].0].rotate_left(commits[1].0 - commits[0].0);
-        assert!(matches!(read(&file, Some(&commits[4].1)).0, Some(Defect::State(_))));
+        std::assert_matches!(read(&file, Some(&commits[4].1)).0, Some(Defect::State(_)));
     }
 
     #[test]
@@ -295,10 +295,10 @@ mod tests {
         let (file, commits) = written();
         let last = commits[3].0;
         for bit in (0..last * 8).chain((last + 8) * 8..(last + FRAME) * 8) {
-            assert!(matches!(read(&flipped(&file, bit), None).0, Some(Defect::State(_))), "bit {bit}");
+            std::assert_matches!(read(&flipped(&file, bit), None).0, Some(Defect::State(_)), "bit {bit}");
         }
         for (end, zeros) in (last..file.len()).flat_map(|end| [(end, 0), (end, 4096)]) {
-            assert!(matches!(read(&[&file[..end], &vec![0; zeros]].concat(), None), (None, 4 | 5)), "{end}");
+            std::assert_matches!(read(&[&file[..end], &vec![0; zeros]].concat(), None), (None, 4 | 5), "{end}");
         }
     }
 }

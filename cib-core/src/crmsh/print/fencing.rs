@@ -29,7 +29,7 @@ impl Printer<'_> {
                 (target, devices.join(" "))
             })
             .collect();
-        let same = lines.windows(2).all(|pair| pair[0].1 == pair[1].1);
+        let same = lines.array_windows().all(|[a, b]| a.1 == b.1);
         if same && lines.len() == self.node_count {
             let devices = lines.first().map(|(_, devices)| format!(" {devices}")).unwrap_or_default();
             parts.push(format!("fencing_topology{devices}"));

@@ -74,7 +74,7 @@ fn errors_say_how_far_it_went() {
     assert_eq!(upgrade(&mut doc), Err(UpgradeError::NeverValid("pacemaker-3.5".into())));
     assert_eq!(doc.write(), before);
     let mut doc = document("pacemaker-0.6", "");
-    assert!(matches!(upgrade(&mut doc), Err(UpgradeError::Unknown(_))));
+    std::assert_matches!(upgrade(&mut doc), Err(UpgradeError::Unknown(_)));
     let mut doc = document("none", "<anything/>");
     assert_eq!(upgrade(&mut doc), Ok(Vec::new()));
 }

@@ -3,7 +3,7 @@
 use harness_node::journal::{Entry, Kind, Outcome, Severity, Step, Transition};
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
-use jiff::{Timestamp, Zoned};
+use jiff::{Timestamp, ZonedDateTime};
 use regex::Regex;
 use std::sync::LazyLock;
 use std::time::SystemTime;
@@ -46,11 +46,11 @@ static STATE: LazyLock<Regex> = LazyLock::new(|| regex(r"Node (\S+) state is now
 /// The entries of a log. If lines have no year, it is the latest that fits the time when the file was written.
 pub(super) fn read(text: &str, node: &str, written: Option<SystemTime>) -> Vec<Entry> {
     let written = written.and_then(|time| Timestamp::try_from(time).ok()).unwrap_or_else(Timestamp::now);
-    let latest = written.to_zoned(TimeZone::system());
+    let latest = written.to_zoned_datetime(TimeZone::system());
     text.lines().filter_map(|line| entry(line, node, &latest)).collect()
 }
 
-fn time(found: &regex::Captures<'_>, latest: &Zoned) -> Option<i64> {
+fn time(found: &regex::Captures<'_>, latest: &ZonedDateTime) -> Option<i64> {
     if let Some(iso) = found.name("iso") {
         return iso.as_str().parse::<Timestamp>().ok().map(Timestamp::as_millisecond);
     }
@@ -58,11 +58,11 @@ fn time(found: &regex::Captures<'_>, latest: &Zoned) -> Option<i64> {
     let month = i8::try_from(MONTHS.iter().position(|month| *month == &found["month"])? + 1).ok()?;
     let (day, time) = (found["day"].parse().ok()?, found["time"].parse::<jiff::civil::Time>().ok()?);
     let year = latest.year() - i16::from((month, day) > (latest.month(), latest.day()));
-    let at = Date::new(year, month, day).ok()?.to_datetime(time).to_zoned(latest.time_zone().clone()).ok()?;
+    let at = Date::new(year, month, day).ok()?.to_datetime(time).to_zoned_datetime(latest.time_zone().clone()).ok()?;
     Some(at.timestamp().as_millisecond())
 }
 
-fn entry(line: &str, node: &str, latest: &Zoned) -> Option<Entry> {
+fn entry(line: &str, node: &str, latest: &ZonedDateTime) -> Option<Entry> {
     let found = LINE.captures(line)?;
     let time = time(&found, latest)?;
     let level = found.name("level").map_or("", |level| level.as_str());
@@ -144,7 +144,7 @@ mod tests {
 
     fn read_one(line: &str) -> Entry {
         let written = "2025-06-20T00:00:00Z".parse::<Timestamp>().unwrap();
-        let mut entries = read(line, "n1", Some(written.into()));
+        let mut entries = read(line, "n1", Some(written.try_into().unwrap()));
         assert_eq!(entries.len(), 1, "{line}");
         entries.remove(0)
     }
@@ -174,6 +174,6 @@ mod tests {
         );
         assert!(failed.is_failure() && failed.severity == Severity::Error);
         let old = read_one("Dec 24 16:04:10 n1 crmd[9]:  notice: Node n2 state is now lost");
-        assert_eq!(Timestamp::from_millisecond(old.time).unwrap().to_zoned(TimeZone::system()).year(), 2024);
+        assert_eq!(Timestamp::from_millisecond(old.time).unwrap().to_zoned_datetime(TimeZone::system()).year(), 2024);
     }
 }

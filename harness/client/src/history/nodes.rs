@@ -77,7 +77,7 @@ fn lines(content: &[u8]) -> impl Iterator<Item = &str> {
 /// There is no node that runs here, and no journal.
 pub fn gather(live: &NodeClient, period: Period, only: &[String]) -> Result<History, HistoryError> {
     let mut history = History { source: "live".to_owned(), live: Some(live.clone()), ..History::default() };
-    history.created = jiff::Zoned::now().strftime("%a %b %e %H:%M:%S %Z %Y").to_string();
+    history.created = jiff::ZonedDateTime::now().strftime("%a %b %e %H:%M:%S %Z %Y").to_string();
     history.by = format!("Metronome {}", env!("CARGO_PKG_VERSION"));
     let names: Vec<String> = match live.inquire_for(RECORD_TIMEOUT, Question::Upgrade) {
         Ok(Reply::Upgrade(status)) => status.nodes.into_iter().map(|node| node.name).collect(),

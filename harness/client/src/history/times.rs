@@ -2,7 +2,7 @@
 
 use jiff::civil::{Date, DateTime, Time, Weekday};
 use jiff::tz::TimeZone;
-use jiff::{Span, Timestamp, Zoned};
+use jiff::{Span, Timestamp, ZonedDateTime};
 
 /// A text is not a time in any of the accepted forms.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -27,8 +27,8 @@ impl Period {
     }
 }
 
-fn local(time: i64) -> Zoned {
-    Timestamp::from_millisecond(time).unwrap_or_default().to_zoned(TimeZone::system())
+fn local(time: i64) -> ZonedDateTime {
+    Timestamp::from_millisecond(time).unwrap_or_default().to_zoned_datetime(TimeZone::system())
 }
 
 /// Writes `2025-06-15 16:04:10`, in the time zone of this machine.
@@ -57,7 +57,7 @@ const DAYS: [(&str, Weekday); 7] = [
 ///
 /// # Errors
 /// `Invalid time string 'xxxx'`.
-pub fn parse(text: &str, now: &Zoned) -> Result<i64, InvalidTime> {
+pub fn parse(text: &str, now: &ZonedDateTime) -> Result<i64, InvalidTime> {
     read(text, now).map(|at| at.timestamp().as_millisecond()).ok_or_else(|| InvalidTime { text: text.to_owned() })
 }
 
@@ -70,11 +70,11 @@ struct Found {
     time: Option<Time>,
 }
 
-fn read(text: &str, now: &Zoned) -> Option<Zoned> {
+fn read(text: &str, now: &ZonedDateTime) -> Option<ZonedDateTime> {
     let text = text.trim();
     // A time with a zone does not depend on the zone of this machine.
     if let Ok(at) = text.parse::<Timestamp>() {
-        return Some(at.to_zoned(now.time_zone().clone()));
+        return Some(at.to_zoned_datetime(now.time_zone().clone()));
     }
     let words: Vec<String> = text.to_ascii_lowercase().split([' ', ',']).map(str::to_owned).collect();
     let words: Vec<&str> = words.iter().map(String::as_str).filter(|word| !word.is_empty()).collect();
@@ -131,9 +131,9 @@ impl Found {
         Some(())
     }
 
-    fn complete(self, now: &Zoned) -> Option<Zoned> {
+    fn complete(self, now: &ZonedDateTime) -> Option<ZonedDateTime> {
         let time = self.time.unwrap_or_default();
-        let at = |date: Date| DateTime::from_parts(date, time).to_zoned(now.time_zone().clone()).ok();
+        let at = |date: Date| DateTime::from_parts(date, time).to_zoned_datetime(now.time_zone().clone()).ok();
         if let Some(date) = self.date {
             return at(date);
         }
@@ -205,10 +205,14 @@ mod tests {
     #[test]
     fn times_are_read_as_they_are_typed() {
         // A Wednesday.
-        let now: Zoned = "2025-06-18T03:00:00+02:00[Europe/Berlin]".parse().unwrap();
+        let now: ZonedDateTime = "2025-06-18T03:00:00+02:00[Europe/Berlin]".parse().unwrap();
         let read = |text: &str| {
             parse(text, &now).map(|at| {
-                Timestamp::from_millisecond(at).unwrap().to_zoned(now.time_zone().clone()).strftime("%F %T").to_string()
+                Timestamp::from_millisecond(at)
+                    .unwrap()
+                    .to_zoned_datetime(now.time_zone().clone())
+                    .strftime("%F %T")
+                    .to_string()
             })
         };
         for (typed, meant) in [

@@ -6,7 +6,7 @@ use crate::snapshot::{Failure, Form, Resource, Snapshot, State};
 use crate::texts::{self, t};
 use cib_core::quoting;
 use harness_node::journal::sentence::Sentence;
-use maud::{Markup, html};
+use maud::{Html, html};
 use policy_core::display::report::{Explanation, Outcome};
 use policy_core::scheduler::model::Cause;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +16,7 @@ const EXPLAINED: usize = 5;
 const REASONS: usize = 3;
 
 /// The banner. It stays the same element, so that screen readers announce what changes in it.
-pub(super) fn banner(visit: &Context<'_>, snapshot: &Snapshot) -> Markup {
+pub(super) fn banner(visit: &Context<'_>, snapshot: &Snapshot) -> Html {
     let (state, fresh) = (&*snapshot.state, visit.view.is_fresh());
     let all: Vec<&Resource> = state.resources.iter().flat_map(Resource::all).collect();
     let mut known = BTreeSet::new();
@@ -86,7 +86,7 @@ pub(super) fn failure(failure: &Failure) -> Sentence {
 }
 
 /// What is wrong with a resource, and what to do.
-fn issue(visit: &Context<'_>, state: &State, resource: &Resource) -> Markup {
+fn issue(visit: &Context<'_>, state: &State, resource: &Resource) -> Html {
     let id = resource.configured_id();
     let last =
         state.failures.iter().filter(|failure| failure.resource == resource.id).max_by_key(|failure| failure.time);
@@ -122,7 +122,7 @@ fn issue(visit: &Context<'_>, state: &State, resource: &Resource) -> Markup {
 }
 
 /// Why a resource is stopped: the scheduler's first sentence, and its reasons with the nodes for which each holds.
-fn blockers(state: &State, id: &str, why: Option<&Explanation>) -> Markup {
+fn blockers(state: &State, id: &str, why: Option<&Explanation>) -> Html {
     let is_stopped = t!("is-stopped", resource = parts::resource(id));
     let Some(why) = why else { return is_stopped };
     let mut reasons: BTreeMap<String, (&Cause, Vec<&str>)> = BTreeMap::new();

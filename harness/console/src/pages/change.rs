@@ -15,7 +15,7 @@ use cib_core::xml::Document;
 use harness_client::history::day_and_time;
 use harness_node::journal::Change;
 use harness_node::journal::sentence::Sentence;
-use maud::{Markup, html};
+use maud::{Html, html};
 use policy_core::display::report::printable;
 use std::io::Write;
 use std::sync::{Arc, OnceLock};
@@ -70,7 +70,7 @@ impl ChangeRequest {
     ///
     /// # Errors
     /// What is wrong with the commands, or that the change is forgotten.
-    fn of(visit: &Context<'_>) -> Result<ChangeRequest, Markup> {
+    fn of(visit: &Context<'_>) -> Result<ChangeRequest, Html> {
         let Some(name) = visit.asked.value("undo") else {
             return Plan::read(visit.word("do")).map(ChangeRequest::Commands);
         };
@@ -107,7 +107,7 @@ impl ChangeRequest {
     }
 
     /// The hidden fields of a form that asks for it again, and waits for all of its preview.
-    fn fields(&self, visit: &Context<'_>) -> Markup {
+    fn fields(&self, visit: &Context<'_>) -> Html {
         html! {
             (visit.key())
             input type="hidden" name="whole" value="yes";
@@ -120,7 +120,7 @@ impl ChangeRequest {
 }
 
 /// Renders the description of a change.
-pub(super) fn subject(what: &Description) -> Markup {
+pub(super) fn subject(what: &Description) -> Html {
     html! {
         @match what {
             Description::Commands(lines) => pre.command { @for line in lines { (line) "\n" } },
@@ -129,7 +129,7 @@ pub(super) fn subject(what: &Description) -> Markup {
     }
 }
 
-fn titled(content: Markup) -> Page {
+fn titled(content: Html) -> Page {
     Page { title: t!("change"), menu: "/changes", live: false, content }
 }
 
@@ -147,7 +147,7 @@ pub(super) fn page(visit: &Context<'_>) -> Option<Page> {
 }
 
 /// The preview of a change that has no form. `notice` says why it was not applied.
-fn typed(visit: &Context<'_>, snapshot: &Snapshot, notice: Option<Markup>) -> Page {
+fn typed(visit: &Context<'_>, snapshot: &Snapshot, notice: Option<Html>) -> Page {
     ChangeRequest::of(visit).and_then(|request| preview(visit, snapshot, &request, notice)).unwrap_or_else(|refused| {
         titled(html! {
             h1 { (t!("cannot-be-done")) }
@@ -165,8 +165,8 @@ fn preview(
     visit: &Context<'_>,
     snapshot: &Snapshot,
     request: &ChangeRequest,
-    notice: Option<Markup>,
-) -> Result<Page, Markup> {
+    notice: Option<Html>,
+) -> Result<Page, Html> {
     let mut draft = request.draft(visit, &snapshot.cib);
     draft.refused.take().map_or(Ok(()), Err)?;
     let (what, undoes) = request.what();
@@ -200,7 +200,7 @@ fn preview(
 }
 
 /// What the scheduler would do.
-fn result(snapshot: &Snapshot, request: &ChangeRequest, draft: &Draft) -> Markup {
+fn result(snapshot: &Snapshot, request: &ChangeRequest, draft: &Draft) -> Html {
     let foreseen = predict(&snapshot.state, &draft.after);
     let meanwhile = (!draft.halts.is_empty()).then(|| predict(&snapshot.state, &draft.halted(&snapshot.cib)));
     let stops = |(_, was, is): &&Shift| is.as_ref().map(Vec::len) < was.as_ref().map(Vec::len);
@@ -221,7 +221,7 @@ fn result(snapshot: &Snapshot, request: &ChangeRequest, draft: &Draft) -> Markup
 }
 
 /// Because of stickiness, resources that a change has moved may not return when it is undone.
-fn stays(moved: &[Shift], foreseen: &Forecast, snapshot: &Snapshot) -> Markup {
+fn stays(moved: &[Shift], foreseen: &Forecast, snapshot: &Snapshot) -> Html {
     let state = &snapshot.state;
     let is_left = |id: &str| foreseen.places.iter().all(|(moves, ..)| moves != id);
     let mut away: Vec<(&str, &str)> = Vec::new();
@@ -245,7 +245,7 @@ fn stays(moved: &[Shift], foreseen: &Forecast, snapshot: &Snapshot) -> Markup {
 }
 
 /// The form that makes a change, with the questions that have to be answered for it.
-fn confirmation(visit: &Context<'_>, snapshot: &Snapshot, request: &ChangeRequest, draft: &Draft) -> Markup {
+fn confirmation(visit: &Context<'_>, snapshot: &Snapshot, request: &ChangeRequest, draft: &Draft) -> Html {
     let is_possible = visit.view.is_fresh() && visit.site.watch.source.live().is_some();
     html! {
         form method="post" action="/change" {
@@ -274,7 +274,7 @@ fn confirmation(visit: &Context<'_>, snapshot: &Snapshot, request: &ChangeReques
     }
 }
 
-pub(super) fn forecast_section(foreseen: &Forecast) -> Markup {
+pub(super) fn forecast_section(foreseen: &Forecast) -> Html {
     html! {
         @if foreseen.places.is_empty() && foreseen.actions.is_empty() { p { (t!("nothing-moves")) } }
         @if !foreseen.places.is_empty() { (table(&foreseen.places, t!("afterwards"))) }
@@ -289,7 +289,7 @@ pub(super) fn forecast_section(foreseen: &Forecast) -> Markup {
 
 /// Where resources were, and where they are under the heading `after`. Those that end up nowhere come first: they must
 /// not be left off.
-pub(super) fn table(shifts: &[Shift], after: Markup) -> Markup {
+pub(super) fn table(shifts: &[Shift], after: Html) -> Html {
     let node = |(name, promoted): &(String, bool)| html! { (name) @if *promoted { " (" (t!("role.promoted")) ")" } };
     let place = |nodes: &Nodes| match nodes.as_deref() {
         None => t!("not-there"),
@@ -317,7 +317,7 @@ pub(super) fn table(shifts: &[Shift], after: Markup) -> Markup {
 }
 
 /// What differs between two configurations.
-pub(super) fn configuration(before: &Document, after: &Document) -> Markup {
+pub(super) fn configuration(before: &Document, after: &Document) -> Html {
     let rows = change::difference(before, after);
     let content = html! {
         @for (was, is) in &rows {
@@ -331,7 +331,7 @@ pub(super) fn configuration(before: &Document, after: &Document) -> Markup {
 }
 
 /// A field for commands.
-pub(super) fn entry(visit: &Context<'_>, text: &str) -> Markup {
+pub(super) fn entry(visit: &Context<'_>, text: &str) -> Html {
     html! {
         form method="post" action="/preview" {
             (visit.key())
@@ -352,7 +352,7 @@ pub(super) fn make(visit: &Context<'_>) -> Reply {
 }
 
 /// Returns the number of the change.
-fn carry_out(visit: &Context<'_>, snapshot: &Snapshot) -> Result<usize, Markup> {
+fn carry_out(visit: &Context<'_>, snapshot: &Snapshot) -> Result<usize, Html> {
     let (request, live) =
         (ChangeRequest::of(visit)?, visit.site.watch.source.live().ok_or_else(|| t!("no-node-takes"))?);
     let before = live.read().map_err(|error| html! { (error) })?;
@@ -395,7 +395,7 @@ fn carry_out(visit: &Context<'_>, snapshot: &Snapshot) -> Result<usize, Markup> 
     Ok(visit.site.records.add(record))
 }
 
-pub(super) fn not_made(error: &ApplyError) -> Markup {
+pub(super) fn not_made(error: &ApplyError) -> Html {
     match error {
         ApplyError::Runs => t!("did-not-stop"),
         ApplyError::Refused(reason) => html! { span lang="en" { (reason) } },

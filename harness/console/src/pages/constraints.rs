@@ -6,7 +6,7 @@ use crate::constraints::{Constraint, Dependency, Relation};
 use crate::snapshot::State;
 use crate::texts::t;
 use cib_core::quoting;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The maximum number of dependencies shown for a constraint with sets.
 const TOLD: usize = 8;
@@ -48,36 +48,36 @@ pub(super) fn address(visit: &Context<'_>, constraints: &[&Constraint], of: &str
 }
 
 /// What a constraint says, without a full stop. Names lead to their pages.
-pub(super) fn sentence(constraint: &Constraint) -> Markup {
+pub(super) fn sentence(constraint: &Constraint) -> Html {
     written(constraint, parts::resource, parts::node)
 }
 
 /// The same as mere text.
-pub(super) fn plain_sentence(constraint: &Constraint) -> Markup {
+pub(super) fn plain_sentence(constraint: &Constraint) -> Html {
     written(constraint, plain, plain)
 }
 
 /// A dependency as plain text.
-pub(super) fn plain_tie(tie: &Dependency) -> Markup {
+pub(super) fn plain_tie(tie: &Dependency) -> Html {
     tied(tie, plain)
 }
 
 /// Writes a name.
-type Name = fn(&str) -> Markup;
+type Name = fn(&str) -> Html;
 
-fn plain(name: &str) -> Markup {
+fn plain(name: &str) -> Html {
     html! { (name) }
 }
 
-fn tied(tie: &Dependency, resource: Name) -> Markup {
+fn tied(tie: &Dependency, resource: Name) -> Html {
     t!(&tie.verb.key(false), resource = resource(&tie.resource), other = resource(&tie.on))
 }
 
-fn written(constraint: &Constraint, resource: Name, node: Name) -> Markup {
+fn written(constraint: &Constraint, resource: Name, node: Name) -> Html {
     match (&constraint.relation, &constraint.ties) {
         (Some(relation), _) => {
             let side =
-                |name: Markup, at: usize| html! { (name) @if let Some(role) = &relation.roles[at] { " (" (role) ")" } };
+                |name: Html, at: usize| html! { (name) @if let Some(role) = &relation.roles[at] { " (" (role) ")" } };
             let other = match relation.node() {
                 Some(name) => node(name),
                 None if relation.is_rule => html! { "“" (relation.other) "”" },
@@ -97,7 +97,7 @@ fn written(constraint: &Constraint, resource: Name, node: Name) -> Markup {
 }
 
 /// Constraints, each with buttons that change and remove it.
-pub(super) fn rows(visit: &Context<'_>, constraints: &[&Constraint]) -> Markup {
+pub(super) fn rows(visit: &Context<'_>, constraints: &[&Constraint]) -> Html {
     let buttons = |constraint: &Constraint| {
         html! {
             @if constraint.is_editable() { (parts::task(t!("edit"), "constraint", &constraint.id)) }

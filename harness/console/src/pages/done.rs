@@ -9,7 +9,7 @@ use crate::texts::{self, t};
 use crate::undo::{Description, UndoRecord};
 use harness_node::journal::incident::find_incidents;
 use harness_node::journal::{Entry, Kind};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::time::{Duration, SystemTime};
 
 /// How long after a change the cluster must be seen idle, because it takes a moment to react.
@@ -20,11 +20,11 @@ const LINGER: Duration = Duration::from_secs(60);
 const LISTED: usize = 30;
 
 /// `name`: the number of a change that was made here, or the version that any change has led to.
-fn undo_button(visit: &Context<'_>, name: &str) -> Markup {
+fn undo_button(visit: &Context<'_>, name: &str) -> Html {
     html! { @if visit.has_buttons() { a.button href=(parts::address("/change", &[("undo", name)])) { (t!("undo")) } } }
 }
 
-fn undo(visit: &Context<'_>, number: &str, record: &UndoRecord) -> Markup {
+fn undo(visit: &Context<'_>, number: &str, record: &UndoRecord) -> Html {
     let is_possible = record.configurations.is_some() && record.sent.get().is_some_and(Result::is_ok);
     html! { @if is_possible { (undo_button(visit, number)) } }
 }
@@ -107,7 +107,7 @@ pub(super) fn list(visit: &Context<'_>) -> Page {
     Page { title: t!("changes"), menu: "/changes", live: true, content }
 }
 
-fn made_here(visit: &Context<'_>, number: usize, record: &UndoRecord) -> Markup {
+fn made_here(visit: &Context<'_>, number: usize, record: &UndoRecord) -> Html {
     html! {
         li.choice #{ "deed-" (number) } {
             div {

@@ -9,7 +9,7 @@ use crate::texts::{self, t};
 use harness_client::history::{InvalidTime, Period, parse_time};
 use harness_node::journal::incident::Incident;
 use harness_node::journal::{Entry, Kind, Step};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::sync::Arc;
 
 /// The default period.
@@ -38,7 +38,7 @@ pub(super) struct Selection {
 impl Selection {
     /// `end`: how far the history goes; `begin`: where it begins, if it is over.
     fn read(asked: &HttpRequest, begin: Option<i64>, end: i64) -> Result<Selection, InvalidTime> {
-        let now = jiff::Zoned::now();
+        let now = jiff::ZonedDateTime::now();
         let time = |name: &str| match asked.value(name).filter(|text| !text.trim().is_empty()) {
             // Links have milliseconds.
             Some(text) => {
@@ -108,7 +108,7 @@ pub(super) fn page(visit: &Context<'_>, snapshot: &Snapshot) -> Page {
 }
 
 /// Notes about missing entries.
-pub(super) fn gaps(journal: &Excerpt) -> Markup {
+pub(super) fn gaps(journal: &Excerpt) -> Html {
     html! {
         @if journal.is_coming { p.note { (Mark::Busy.with(t!("still-reading"))) } }
         @if let Some(cut) = journal.cut { p.note { (Mark::Care.with(t!("journal-cut", time = parts::time(cut)))) } }
@@ -119,7 +119,7 @@ pub(super) fn gaps(journal: &Excerpt) -> Markup {
 /// The maximum number of names suggested in the filter field.
 const PROPOSED: usize = 600;
 
-fn controls(selection: &Selection, state: &State) -> Markup {
+fn controls(selection: &Selection, state: &State) -> Html {
     let (width, middle) = (selection.to - selection.from, i64::midpoint(selection.from, selection.to));
     let names = state.nodes.iter().map(|node| node.name.as_str()).chain(state.ids()).take(PROPOSED);
     html! {
@@ -151,11 +151,11 @@ fn controls(selection: &Selection, state: &State) -> Markup {
     }
 }
 
-fn earlier(selection: &Selection, time: Option<i64>) -> Markup {
+fn earlier(selection: &Selection, time: Option<i64>) -> Html {
     html! { @if let Some(time) = time { p { a href=(selection.at(selection.from, time)) { (t!("earlier-events")) } } } }
 }
 
-fn events(selection: &Selection, incidents: &[Incident<'_>]) -> Markup {
+fn events(selection: &Selection, incidents: &[Incident<'_>]) -> Html {
     html! {
         @if incidents.is_empty() { p { (t!("nothing")) } }
         (parts::incident_list(incidents.iter().rev().take(EVENTS)))
@@ -164,7 +164,7 @@ fn events(selection: &Selection, incidents: &[Incident<'_>]) -> Markup {
 }
 
 /// All entries, which only the nodes have.
-fn details(visit: &Context<'_>, selection: &Selection, state: &State) -> Markup {
+fn details(visit: &Context<'_>, selection: &Selection, state: &State) -> Html {
     let period = Period { from: Some(selection.from), to: Some(selection.to + 1) };
     let history = match visit.site.watch.source.history(period) {
         Ok(history) => history,
@@ -191,7 +191,7 @@ pub(super) fn decision(node: &str, time: i64) -> String {
 
 /// The last decisions that did something, each with the first thing that came of it. `narrow`: only those that are
 /// about these incidents.
-fn decisions(entries: &[Arc<Entry>], incidents: &[Incident<'_>], narrow: bool) -> Markup {
+fn decisions(entries: &[Arc<Entry>], incidents: &[Incident<'_>], narrow: bool) -> Html {
     let step = |entry: &Entry| entry.transition.as_ref().map(|it| (it.step, it.number));
     let ends = entries.iter().enumerate().rev().filter(|(_, entry)| {
         entry.transition.as_ref().is_some_and(|it| it.step == Step::End && it.tally.is_some_and(|[done, ..]| done > 0))
@@ -219,7 +219,7 @@ fn decisions(entries: &[Arc<Entry>], incidents: &[Incident<'_>], narrow: bool) -
             }
         })
     };
-    let found: Vec<Markup> = ends.take_while(|(_, end)| end.time >= oldest).filter_map(one).take(DECISIONS).collect();
+    let found: Vec<Html> = ends.take_while(|(_, end)| end.time >= oldest).filter_map(one).take(DECISIONS).collect();
     let content = html! { p.note { (t!("decisions-about")) } ol.events.decisions { @for row in &found { (row) } } };
     html! { @if !found.is_empty() { (section("decisions", content)) } }
 }

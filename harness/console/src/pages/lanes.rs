@@ -12,7 +12,7 @@ use cib_core::xml::Document;
 use harness_client::history::time_of_day;
 use harness_node::journal::Entry;
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The total number of resource rows, and the minimum for each node.
@@ -55,7 +55,7 @@ impl Known<'_> {
     }
 }
 
-pub(super) fn pictures(selection: &Selection, snapshot: &Snapshot, known: Known<'_>) -> Markup {
+pub(super) fn pictures(selection: &Selection, snapshot: &Snapshot, known: Known<'_>) -> Html {
     let (mut lanes, names) = (known.lanes(selection.from, selection.to), selection.names(&snapshot.state));
     let of_node = lanes.iter().any(|lane| lane.node == selection.about);
     lanes.retain(|lane| !of_node || lane.node == selection.about);
@@ -91,7 +91,7 @@ fn place(selection: &Selection, time: i64) -> f64 {
 }
 
 /// The ticks of the time axis, at round times.
-fn ticks(selection: &Selection) -> Markup {
+fn ticks(selection: &Selection) -> Html {
     let steps = [
         1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10_800, 21_600, 43_200, 86_400, 172_800, 604_800,
     ];
@@ -125,7 +125,7 @@ fn sign(sign: Sign) -> (&'static str, &'static str, Mark) {
 }
 
 /// A node's membership and events. Each group of marks links to its period.
-fn node(selection: &Selection, lane: &Lane<'_>) -> Markup {
+fn node(selection: &Selection, lane: &Lane<'_>) -> Html {
     let length = (selection.to - selection.from) / SLOTS + 1;
     let slot = |mark: &timeline::Mark<'_>| (mark.entry.time - selection.from) / length;
     html! {
@@ -177,7 +177,7 @@ fn joined(selection: &Selection, bars: &[Bar]) -> Vec<Bar> {
 
 /// A row for each resource among `ids`, which are sorted, that ran on a node. Of too many, those are shown that came or
 /// went.
-fn resources(selection: &Selection, lane: &Lane<'_>, ids: &[&str], most: usize) -> Markup {
+fn resources(selection: &Selection, lane: &Lane<'_>, ids: &[&str], most: usize) -> Html {
     let mut rows: Vec<_> = lane.resources.iter().filter(|(id, _)| ids.binary_search(id).is_ok()).collect();
     let more = rows.len().saturating_sub(most);
     if more > 0 {
@@ -226,7 +226,7 @@ fn utilization<'d>(cib: &'d Document, section: &str) -> BTreeMap<&'d str, BTreeM
 }
 
 /// How many resources ran on each node, how much of its capacity they took, and the load of its processors.
-fn loads(selection: &Selection, cib: &Document, lanes: &[Lane<'_>]) -> Markup {
+fn loads(selection: &Selection, cib: &Document, lanes: &[Lane<'_>]) -> Html {
     let moments: Vec<i64> =
         (1..=POINTS).map(|point| selection.from + (selection.to - selection.from) * point / POINTS).collect();
     let (needs, capacities) = (utilization(cib, "resources"), utilization(cib, "nodes"));
@@ -256,7 +256,7 @@ fn loads(selection: &Selection, cib: &Document, lanes: &[Lane<'_>]) -> Markup {
 type Curve = (Vec<i64>, Option<i64>);
 
 /// A curve for each node, all to one scale. `peak`: the key of the text for the highest value of one with a limit.
-fn curves(title: Markup, peak: &str, lanes: &[Lane<'_>], measure: &dyn Fn(&Lane<'_>) -> Curve) -> Markup {
+fn curves(title: Html, peak: &str, lanes: &[Lane<'_>], measure: &dyn Fn(&Lane<'_>) -> Curve) -> Html {
     let curves: Vec<Curve> = lanes.iter().map(measure).collect();
     let top = curves.iter().flat_map(|(values, limit)| values.iter().chain(limit)).copied().max().unwrap_or(0).max(1);
     let y = |value: i64| 100 - value.max(0) * 100 / top;

@@ -3,10 +3,10 @@
 use super::document;
 use crate::auth::Refusal;
 use crate::texts::t;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// `refusal`: why the last attempt failed. `next`: the page that was asked for.
-pub(super) fn page(refusal: Option<Refusal>, next: &str) -> Markup {
+pub(super) fn page(refusal: Option<Refusal>, next: &str) -> Html {
     let error = refusal.map(|refusal| t!(if refusal == Refusal::Token { "refused-password" } else { refusal.key() }));
     let body = html! {
         body {
@@ -24,5 +24,5 @@ pub(super) fn page(refusal: Option<Refusal>, next: &str) -> Markup {
             }
         }
     };
-    document(&html! { (t!("log-in")) " – Metronome" }, &Markup::default(), &body)
+    document(&html! { (t!("log-in")) " – Metronome" }, &Html::default(), &body)
 }

@@ -35,7 +35,7 @@ use cib_core::acl::Acl;
 use harness_client::playground::Controls;
 use harness_drive::certificates::Summary;
 use harness_drive::users::groups_of;
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use std::sync::{Arc, Mutex};
 use std::time::{Instant, SystemTime};
 
@@ -72,12 +72,12 @@ struct Context<'a> {
 
 /// A page without the common layout.
 struct Page {
-    title: Markup,
+    title: Html,
     /// The URL of the menu's entry that it belongs to.
     menu: &'static str,
     /// Whether it refreshes itself. Pages with forms do not.
     live: bool,
-    content: Markup,
+    content: Html,
 }
 
 const MENU: [(&str, &str); 8] = [
@@ -235,7 +235,7 @@ impl Context<'_> {
     }
 
     /// The CSRF token that every form has to send.
-    fn key(&self) -> Markup {
+    fn key(&self) -> Html {
         html! { input type="hidden" name="key" value=(self.site.guard.form_key()); }
     }
 
@@ -271,7 +271,7 @@ impl Context<'_> {
     }
 
     /// Wraps a page in the common layout.
-    fn whole(&self, page: Page) -> Markup {
+    fn whole(&self, page: Page) -> Html {
         let cluster = self.snapshot().map_or("", |snapshot| snapshot.state.cluster.as_str());
         let name = if cluster.is_empty() { "Metronome" } else { cluster };
         let certificate = locked(&self.site.certificate).clone();
@@ -311,7 +311,7 @@ impl Context<'_> {
 }
 
 /// A whole document. `head` is what only this one has there.
-fn document(title: &Markup, head: &Markup, body: &Markup) -> Markup {
+fn document(title: &Html, head: &Html, body: &Html) -> Html {
     html! {
         (DOCTYPE)
         html lang=(texts::language()) {
@@ -329,7 +329,7 @@ fn document(title: &Markup, head: &Markup, body: &Markup) -> Markup {
 }
 
 /// The page for a URL with the token, which forwards to the same URL without it.
-fn token_redirect(address: &str) -> Markup {
+fn token_redirect(address: &str) -> Html {
     let head = html! { meta http-equiv="refresh" content={ "0; url=" (address) }; };
     document(&html! { "Metronome" }, &head, &html! { body { main { p { a href=(address) { (t!("to-console")) } } } } })
 }

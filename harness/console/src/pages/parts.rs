@@ -12,8 +12,8 @@ use harness_client::history::{day_and_time, time_of_day, without_secrets};
 use harness_node::journal::incident::{Incident, find_incidents};
 use harness_node::journal::{Entry, Kind, Severity};
 use jiff::tz::TimeZone;
-use jiff::{Timestamp, Zoned};
-use maud::{Markup, html};
+use jiff::{Timestamp, ZonedDateTime};
+use maud::{Html, html};
 use policy_core::display::report::Explanation;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -49,7 +49,7 @@ impl Mark {
     }
 
     /// Renders it with a label.
-    pub(super) fn with(self, word: impl maud::Render) -> Markup {
+    pub(super) fn with(self, word: impl maud::ToHtml) -> Html {
         let (class, shape) = self.shape();
         html! { span.mark.(class) { span.shape aria-hidden="true" { (shape) } " " (word) } }
     }
@@ -70,16 +70,16 @@ pub(crate) fn milliseconds(time: SystemTime) -> i64 {
 }
 
 /// A moment. The script turns it into the viewer's time; without one it is that of this machine.
-pub(crate) fn time(at: i64) -> Markup {
+pub(crate) fn time(at: i64) -> Html {
     let moment = Timestamp::from_millisecond(at).unwrap_or_default();
-    let same_day = moment.to_zoned(TimeZone::system()).date() == Zoned::now().date();
+    let same_day = moment.to_zoned_datetime(TimeZone::system()).date() == ZonedDateTime::now().date();
     let shown = if same_day { time_of_day(at) } else { day_and_time(at) };
     html! { time datetime=(moment) { (shown) } }
 }
 
 /// The zone of this machine.
 pub(super) fn zone() -> String {
-    let now = Zoned::now();
+    let now = ZonedDateTime::now();
     let name = now.time_zone().iana_name().unwrap_or_default().to_owned();
     let offset = now.strftime("UTC%:z").to_string();
     if name.is_empty() { offset } else { format!("{name} ({offset})") }
@@ -98,18 +98,18 @@ pub(super) fn moment_address(time: i64) -> String {
 }
 
 /// A part of a page, under the heading with this key.
-pub(super) fn section(key: &str, content: Markup) -> Markup {
+pub(super) fn section(key: &str, content: Html) -> Html {
     html! { section #{ "part-" (key) } aria-labelledby=(key) { h2 #(key) { (t!(key)) } (content) } }
 }
 
 /// A button that leads to the preview of a command.
-pub(super) fn command(label: Markup, line: &str) -> Markup {
+pub(super) fn command(label: Html, line: &str) -> Html {
     let command = crate::change::Plan::read(line).ok().map(|plan| plan.without_secrets().join("; "));
     html! { a.button href=(address("/change", &[("do", line)])) title=[command] { (label) } }
 }
 
 /// A button that leads to the form of a task.
-pub(super) fn task(label: Markup, task: &str, of: &str) -> Markup {
+pub(super) fn task(label: Html, task: &str, of: &str) -> Html {
     html! { a.button href=(task_address(task, of)) { (label) } }
 }
 
@@ -124,12 +124,12 @@ pub(crate) fn resource_address(id: &str) -> String {
 }
 
 /// A resource's name, leading to its page.
-pub(crate) fn resource(id: &str) -> Markup {
+pub(crate) fn resource(id: &str) -> Html {
     html! { a href=(resource_address(id)) { (id) } }
 }
 
 /// A node's name, leading to its page.
-pub(crate) fn node(name: &str) -> Markup {
+pub(crate) fn node(name: &str) -> Html {
     html! { a href=(node_address(name)) { (name) } }
 }
 
@@ -139,17 +139,17 @@ pub(super) fn node_address(name: &str) -> String {
 }
 
 /// Things with commas between them.
-pub(super) fn list(things: impl IntoIterator<Item = Markup>) -> Markup {
+pub(super) fn list(things: impl IntoIterator<Item = Html>) -> Html {
     html! { @for (at, thing) in things.into_iter().enumerate() { @if at > 0 { ", " } (thing) } }
 }
 
 /// Names of nodes, each leading to its page.
-pub(super) fn nodes(names: impl IntoIterator<Item = impl AsRef<str>>) -> Markup {
+pub(super) fn nodes(names: impl IntoIterator<Item = impl AsRef<str>>) -> Html {
     list(names.into_iter().map(|name| node(name.as_ref())))
 }
 
 /// The label for a node's state.
-pub(super) fn node_state(node: &Node) -> Markup {
+pub(super) fn node_state(node: &Node) -> Html {
     let (mark, key) = match node {
         Node { unclean: true, .. } => (Mark::Bad, "node-unclean"),
         Node { pending: true, .. } => (Mark::Busy, "node-joining"),
@@ -163,7 +163,7 @@ pub(super) fn node_state(node: &Node) -> Markup {
 }
 
 /// Which node the data comes from, its age, and whether it is stale [HC-9.3].
-pub(super) fn view_line(view: &View) -> Markup {
+pub(super) fn view_line(view: &View) -> Html {
     let error = match view.error.as_deref() {
         Some(SourceError::NoNode) => t!("no-node"),
         Some(error) => texts::untranslated(error),
@@ -230,7 +230,7 @@ pub(super) fn configuration(snapshot: &Snapshot, id: &str) -> String {
 }
 
 /// The scheduler's explanations, line by line.
-pub(super) fn reasons(explanations: &[Explanation]) -> Markup {
+pub(super) fn reasons(explanations: &[Explanation]) -> Html {
     html! {
         div.reason {
             @for why in explanations {
@@ -244,7 +244,7 @@ pub(super) fn reasons(explanations: &[Explanation]) -> Markup {
     }
 }
 
-fn event(at: i64, severity: Severity, text: Markup) -> Markup {
+fn event(at: i64, severity: Severity, text: Html) -> Html {
     let mark = match severity {
         Severity::Error => Some(Mark::Bad),
         Severity::Warning => Some(Mark::Care),
@@ -259,12 +259,12 @@ fn event(at: i64, severity: Severity, text: Markup) -> Markup {
 }
 
 /// What an agent has printed, and the diagnosis of a timeout.
-pub(super) fn output(transcript: Option<&Transcript>) -> Markup {
+pub(super) fn output(transcript: Option<&Transcript>) -> Html {
     html! { @if let Some(it) = transcript { samp.output lang="en" { (Vec::from_iter(it.details()).join("\n")) } } }
 }
 
 /// Entries of journals in the engine's own words, in the order in which they come.
-pub(super) fn entries<'e>(entries: impl Iterator<Item = &'e Entry>) -> Markup {
+pub(super) fn entries<'e>(entries: impl Iterator<Item = &'e Entry>) -> Html {
     let text = |entry: &Entry| {
         html! { small { (entry.node) } " " span lang="en" { (entry.text) } (output(entry.transcript.as_deref())) }
     };
@@ -272,7 +272,7 @@ pub(super) fn entries<'e>(entries: impl Iterator<Item = &'e Entry>) -> Markup {
 }
 
 /// Incidents, in the order in which they come.
-pub(super) fn incident_list<'s, 'e: 's>(incidents: impl IntoIterator<Item = &'s Incident<'e>>) -> Markup {
+pub(super) fn incident_list<'s, 'e: 's>(incidents: impl IntoIterator<Item = &'s Incident<'e>>) -> Html {
     let text =
         |incident: &Incident<'_>| html! { (texts::with_links(&incident.sentence)) "." (output(incident.transcript)) };
     html! {
@@ -307,7 +307,7 @@ pub(super) fn incidents_of<'e>(entries: &'e [Arc<Entry>], names: &[&str]) -> Vec
 const RECENT: usize = 8;
 
 /// The last incidents of a day that name one of these resources or nodes.
-pub(super) fn recent(visit: &Context<'_>, names: &[&str]) -> Markup {
+pub(super) fn recent(visit: &Context<'_>, names: &[&str]) -> Html {
     let journal = visit.journal(visit.now() - DAY);
     let found = incidents_of(journal.between(visit.now() - DAY, i64::MAX), names);
     let content = html! {

@@ -8,7 +8,7 @@ use crate::constraints::{Constraint, Dependency, Kind, Relation};
 use crate::layout::{self, Graph};
 use crate::snapshot::{Resource, State};
 use crate::texts::t;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeMap;
 
 /// The maximum numbers of resources in a graph, and in a node's box.
@@ -75,7 +75,7 @@ impl<'a> Picture<'a> {
     }
 
     /// The button that begins a constraint, or what to choose next.
-    fn guide(&self) -> Markup {
+    fn guide(&self) -> Html {
         html! {
             @match self.drawn {
                 None => div.buttons {
@@ -111,7 +111,7 @@ impl<'a> Picture<'a> {
     }
 
     /// A box for each node with the resources on it, and one for those that run nowhere.
-    fn places(&self) -> Markup {
+    fn places(&self) -> Html {
         let mut on: BTreeMap<&str, Vec<&Resource>> = BTreeMap::new();
         for resource in self.wanted.iter().map(|&at| &self.state.resources[at]) {
             let places = resource.places();
@@ -141,7 +141,7 @@ impl<'a> Picture<'a> {
     }
 
     /// `all`: the address of the whole list.
-    fn chips(&self, resources: &[&Resource], all: &str) -> Markup {
+    fn chips(&self, resources: &[&Resource], all: &str) -> Html {
         html! {
             ul.chips {
                 @for resource in resources.iter().take(IN_NODE) {
@@ -159,7 +159,7 @@ impl<'a> Picture<'a> {
     }
 
     /// The constraints that name a node.
-    fn locations(&self, node: &str) -> Markup {
+    fn locations(&self, node: &str) -> Html {
         let names_it = |one: &&Constraint| one.relation.as_ref().and_then(Relation::node) == Some(node);
         let found = Vec::from_iter(self.state.constraints.iter().filter(names_it));
         html! {
@@ -189,7 +189,7 @@ impl<'a> Picture<'a> {
         self.ties.range((at, 0)..=(at, usize::MAX)).map(|((_, on), ties)| (*on, ties.as_slice()))
     }
 
-    fn graph(&self, graph: &Graph, number: usize) -> Markup {
+    fn graph(&self, graph: &Graph, number: usize) -> Html {
         // A resource in the first column has dependencies only in a cycle.
         let is_cycle = graph.places.iter().any(|(at, (column, _))| *column == 0 && self.needs(*at).next().is_some());
         let left = if is_cycle { HANDLE + 12 } else { 2 };
@@ -213,7 +213,7 @@ impl<'a> Picture<'a> {
     }
 
     /// The circle before a box, which leads to the constraints by which that resource depends on others.
-    fn handle(&self, at: usize, (x, y): (usize, usize)) -> Markup {
+    fn handle(&self, at: usize, (x, y): (usize, usize)) -> Html {
         let mut found = Vec::from_iter(self.needs(at).flat_map(|(_, ties)| ties).map(|(constraint, _)| *constraint));
         found.sort_by_key(|one| &one.id);
         found.dedup_by_key(|one| &one.id);
@@ -230,7 +230,7 @@ impl<'a> Picture<'a> {
         }
     }
 
-    fn resource(&self, at: usize, (x, y): (usize, usize)) -> Markup {
+    fn resource(&self, at: usize, (x, y): (usize, usize)) -> Html {
         let resource = &self.state.resources[at];
         let (nodes, mark) = (Vec::from_iter(resource.places()), status::mark(resource));
         let is_found = self.drawn == Some(&resource.id) || (self.search.narrows() && self.wanted.contains(&at));
@@ -253,7 +253,7 @@ impl<'a> Picture<'a> {
 }
 
 /// The line from the box with one corner to the handle of that with another.
-fn line(from: (usize, usize), to: (usize, usize), ties: &[(&Constraint, &Dependency)]) -> Markup {
+fn line(from: (usize, usize), to: (usize, usize), ties: &[(&Constraint, &Dependency)]) -> Html {
     let ((from_x, from_y), (x, y)) = ((from.0 + BOX.0, from.1 + BOX.1 / 2), (to.0 - HANDLE + 1, to.1 + BOX.1 / 2));
     let bend = (GRID.0 - BOX.0 - HANDLE) / 2;
     let has = |kind| ties.iter().any(|(_, tie)| tie.verb.kind == kind);

@@ -6,7 +6,7 @@ use crate::exchange::Reply;
 use crate::locked;
 use crate::texts::{self, t};
 use harness_client::playground::{Controls, Machine, Status};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::sync::Mutex;
 use std::time::Instant;
 
@@ -52,7 +52,7 @@ pub(super) fn play(visit: &Context<'_>) -> Reply {
 }
 
 /// Its label has the key `play.VERB`.
-fn button(visit: &Context<'_>, verb: &str, name: &str) -> Markup {
+fn button(visit: &Context<'_>, verb: &str, name: &str) -> Html {
     html! {
         form #{ "play-" (verb) "-" (name) } method="post" action="/play" {
             (visit.key())
@@ -64,7 +64,7 @@ fn button(visit: &Context<'_>, verb: &str, name: &str) -> Markup {
 }
 
 /// A machine's state, and the commands that apply in it.
-fn state(machine: &Machine) -> (Markup, Vec<&'static str>) {
+fn state(machine: &Machine) -> (Html, Vec<&'static str>) {
     if !machine.power {
         let mend = (!machine.connected).then_some("mend");
         return (Mark::Off.with(t!("machine-off")), ["start"].into_iter().chain(mend).collect());
@@ -75,7 +75,7 @@ fn state(machine: &Machine) -> (Markup, Vec<&'static str>) {
         (machine.slow, "machine-slow"),
         (machine.full, "machine-full"),
     ];
-    let faults: Vec<Markup> = faults.into_iter().filter(|(is, _)| *is).map(|(_, key)| t!(key)).collect();
+    let faults: Vec<Html> = faults.into_iter().filter(|(is, _)| *is).map(|(_, key)| t!(key)).collect();
     let mut verbs = vec!["kill", if machine.connected { "cut" } else { "mend" }];
     verbs.extend(if machine.paused || machine.slow { &["resume"][..] } else { &["pause", "slow"] });
     verbs.push(if machine.full { "free" } else { "fill" });
@@ -83,10 +83,10 @@ fn state(machine: &Machine) -> (Markup, Vec<&'static str>) {
 }
 
 /// The tour and the switches; nothing if this is no playground.
-pub(super) fn panel(visit: &Context<'_>) -> Markup {
+pub(super) fn panel(visit: &Context<'_>) -> Html {
     let playground = visit.site.playground.as_ref().filter(|_| visit.may_change);
     let Some((playground, snapshot)) = playground.and_then(|it| Some((it, it.controls.query()?))) else {
-        return Markup::default();
+        return Html::default();
     };
     let switches = html! {
         @for machine in &snapshot.machines {
@@ -106,13 +106,13 @@ pub(super) fn panel(visit: &Context<'_>) -> Markup {
     html! { (tour(visit, &step, &snapshot)) (section("playground", switches)) }
 }
 
-fn tour(visit: &Context<'_>, step: &Tour, snapshot: &Status) -> Markup {
+fn tour(visit: &Context<'_>, step: &Tour, snapshot: &Status) -> Html {
     let place = snapshot.services.iter().find(|service| service.name == WEB).map(|service| service.machine.as_str());
     let shop = html! { a href=(snapshot.web) target="_blank" rel="noopener" { (snapshot.web) } };
     let (number, text, action) = match (step, place) {
-        (Tour::Over, _) | (Tour::Ahead, None) => return Markup::default(),
+        (Tour::Over, _) | (Tour::Ahead, None) => return Html::default(),
         (Tour::Ahead, Some(node)) => (1, t!("tour-begin", node = node, shop = shop), button(visit, "tour", node)),
-        (Tour::Killed(victim, _), None) => (2, t!("tour-wait", node = victim), Markup::default()),
+        (Tour::Killed(victim, _), None) => (2, t!("tour-wait", node = victim), Html::default()),
         (Tour::Killed(victim, time), Some(node)) => {
             let journal = visit.journal(time - HOUR);
             let incidents = parts::incidents_of(journal.between(time - HOUR, i64::MAX), &[WEB]);

@@ -7,7 +7,7 @@ use crate::locked;
 use crate::texts::t;
 use harness_client::history::time_of_day;
 use harness_sim::rehearsal::{Problem, Rehearsal, RehearsalError, Report};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::sync::Arc;
 
 /// A finding links to at most this many failures.
@@ -84,7 +84,7 @@ pub(super) fn page(visit: &Context<'_>) -> Option<Page> {
     Some(Page { title: t!("rehearsal"), menu: "/rehearsal", live: is_running, content })
 }
 
-fn link(failure: &str, label: impl maud::Render) -> Markup {
+fn link(failure: &str, label: impl maud::ToHtml) -> Html {
     html! { a lang="en" href=(parts::address("/rehearsal", &[("failure", failure)])) { (label) } }
 }
 
@@ -96,7 +96,7 @@ fn mark(problem: Option<Problem>) -> Mark {
     }
 }
 
-fn findings(report: &Report, time: i64) -> Markup {
+fn findings(report: &Report, time: i64) -> Html {
     let failure = |&at: &usize| link(&report.runs[at].failure, &report.runs[at].failure);
     html! {
         p { strong lang="en" { (report.summary()) ". " } (t!("rehearsal-time", time = time_of_day(time))) }
@@ -116,7 +116,7 @@ fn findings(report: &Report, time: i64) -> Markup {
     }
 }
 
-fn matrix(report: &Report) -> Markup {
+fn matrix(report: &Report) -> Html {
     let services = || report.runs[0].services.keys();
     html! {
         p.note { (t!("rehearsal-cells")) }

@@ -6,7 +6,7 @@ use super::{Context, Page, constraints};
 use crate::snapshot::{Form, Resource, Snapshot, State};
 use crate::texts::t;
 use cib_core::quoting;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Up to this number of nodes, each gets a button that moves a resource there.
 const FEW: usize = 4;
@@ -47,7 +47,7 @@ pub(super) fn page(visit: &Context<'_>, snapshot: &Snapshot) -> Option<Page> {
 }
 
 /// `family`: its id and those of all that it is part of, the outermost first.
-fn actions(state: &State, resource: &Resource, family: &[&str]) -> Markup {
+fn actions(state: &State, resource: &Resource, family: &[&str]) -> Html {
     let own = resource.configured_id();
     let command = |key: &str, verb: &str| parts::command(t!(key), &format!("resource {verb} {}", quoting::crm(own)));
     // The copies of a clone are placed as a whole.

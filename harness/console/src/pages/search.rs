@@ -4,7 +4,7 @@ use super::Context;
 use super::parts::address;
 use crate::snapshot::{Resource, State};
 use crate::texts::t;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The number of rows on a page.
 const ROWS: usize = 100;
@@ -58,7 +58,7 @@ impl<'v> Search<'v> {
     }
 
     /// The form. With `state`, it has filters for resources, too.
-    pub(super) fn form(&self, state: Option<&State>) -> Markup {
+    pub(super) fn form(&self, state: Option<&State>) -> Html {
         html! {
             form.filter #search role="search" method="get" action=(self.visit.asked.path) {
                 @for (name, value) in self.kept() { input type="hidden" name=(name) value=(value); }
@@ -82,7 +82,7 @@ impl<'v> Search<'v> {
     }
 
     /// The rows of the requested page, and links to the other pages.
-    pub(super) fn page<'r, T>(&self, rows: &'r [T]) -> (&'r [T], Markup) {
+    pub(super) fn page<'r, T>(&self, rows: &'r [T]) -> (&'r [T], Html) {
         let last = rows.len().saturating_sub(1) / ROWS;
         let page = self.visit.word("page").parse::<usize>().unwrap_or(0).min(last);
         let (begin, end) = (page * ROWS, rows.len().min((page + 1) * ROWS));

@@ -9,7 +9,7 @@ use crate::snapshot::{Failure, Form, Resource, Snapshot, State};
 use crate::texts::{self, t};
 use cib_core::quoting;
 use harness_node::journal::sentence::Sentence;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::time::Duration;
 
 /// The maximum number of rows in each side list.
@@ -55,7 +55,7 @@ pub(super) fn page(visit: &Context<'_>, snapshot: &Snapshot) -> Page {
 const SHOWN: Duration = Duration::from_secs(20);
 
 /// The message from the last button press, if any.
-pub(super) fn said(visit: &Context<'_>) -> Markup {
+pub(super) fn said(visit: &Context<'_>) -> Html {
     let pressed = locked(&visit.site.pressed).clone().filter(|(_, at)| at.elapsed() < SHOWN);
     html! {
         p.said role="status" {
@@ -69,7 +69,7 @@ pub(super) fn said(visit: &Context<'_>) -> Markup {
 }
 
 /// The buttons of the program that has started the console.
-fn buttons(visit: &Context<'_>) -> Markup {
+fn buttons(visit: &Context<'_>) -> Html {
     html! {
         @if !visit.site.buttons.is_empty() && visit.may_change {
             section.buttons #buttons aria-label=(t!("try-it")) {
@@ -100,7 +100,7 @@ pub(super) fn mark(resource: &Resource) -> Mark {
 }
 
 /// The label for a resource's state.
-pub(super) fn resource_state(resource: &Resource) -> Markup {
+pub(super) fn resource_state(resource: &Resource) -> Html {
     let active = resource.is_active();
     let role = match (resource.role.as_str(), active) {
         ("", true) => "active".to_owned(),
@@ -120,7 +120,7 @@ pub(super) fn resource_state(resource: &Resource) -> Markup {
 }
 
 /// What a resource is made of: its agent, or a word.
-pub(super) fn form(resource: &Resource) -> Markup {
+pub(super) fn form(resource: &Resource) -> Html {
     match resource.form {
         Form::Primitive => html! { (resource.agent) },
         Form::Group => t!("form-group"),
@@ -131,7 +131,7 @@ pub(super) fn form(resource: &Resource) -> Markup {
 }
 
 /// The failures that count, as sentences. From a million on a count keeps the resource away for good.
-pub(super) fn fail_counts(resource: &Resource) -> Markup {
+pub(super) fn fail_counts(resource: &Resource) -> Html {
     let count = |count: &str| count.parse::<i64>().ok().filter(|count| *count < INFINITE);
     let for_good: Vec<_> =
         resource.fail_counts.iter().filter(|(_, it)| count(it).is_none()).map(|(node, _)| node).collect();
@@ -149,12 +149,12 @@ pub(super) fn fail_counts(resource: &Resource) -> Markup {
     }
 }
 
-pub(super) fn row(resource: &Resource) -> Markup {
+pub(super) fn row(resource: &Resource) -> Html {
     line(resource, true)
 }
 
 /// `first`: no other instance of it stands above, so that links lead here.
-fn line(resource: &Resource, first: bool) -> Markup {
+fn line(resource: &Resource, first: bool) -> Html {
     let is_replica = resource.form == Form::Replica;
     let is_first =
         |at: usize| first && resource.children[..at].iter().all(|other| other.id != resource.children[at].id);
@@ -184,7 +184,7 @@ fn line(resource: &Resource, first: bool) -> Markup {
     }
 }
 
-fn nodes(state: &State) -> Markup {
+fn nodes(state: &State) -> Html {
     let content = html! {
         ul.tree {
             @for node in &state.nodes {
@@ -200,7 +200,7 @@ fn nodes(state: &State) -> Markup {
 }
 
 /// The scheduler's warnings about the configuration.
-fn complaints(state: &State) -> Markup {
+fn complaints(state: &State) -> Html {
     let content = html! {
         ul.tree {
             @for text in state.complaints.iter().take(BESIDE) {
@@ -218,7 +218,7 @@ fn complaints(state: &State) -> Markup {
 }
 
 /// Who was fenced.
-fn fencings(state: &State) -> Markup {
+fn fencings(state: &State) -> Html {
     let content = html! {
         ul.tree {
             @for event in state.fencings.iter().take(BESIDE) {
@@ -239,12 +239,12 @@ fn fencings(state: &State) -> Markup {
 }
 
 /// Failures that are not cleaned up, each with what came of it where the journal knows that.
-fn failures(visit: &Context<'_>, state: &State) -> Markup {
+fn failures(visit: &Context<'_>, state: &State) -> Html {
     let mut failures: Vec<&Failure> = state.failures.iter().collect();
     failures.sort_by_key(|failure| std::cmp::Reverse(failure.time));
     failures.truncate(BESIDE);
     if failures.is_empty() {
-        return Markup::default();
+        return Html::default();
     }
     let journal = visit.journal(visit.now() - DAY);
     let names: Vec<&str> = failures.iter().map(|failure| failure.resource.as_str()).collect();

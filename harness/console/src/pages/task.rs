@@ -5,10 +5,10 @@ use crate::exchange::Reply;
 use crate::snapshot::Snapshot;
 use crate::tasks::{Field, Form, Input, SUBJECTS};
 use crate::texts::t;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Names of fields, each with what is wrong there. What is wrong with the whole has an empty name.
-pub(super) type FieldErrors = [(String, Markup)];
+pub(super) type FieldErrors = [(String, Html)];
 
 /// The form that is asked for, as it is before anybody types.
 pub(super) fn page(visit: &Context<'_>, snapshot: &Snapshot) -> Option<Page> {
@@ -53,7 +53,7 @@ pub(super) fn form(visit: &Context<'_>, form: &Form<'_>, subjects: &[(&str, &str
     Page { title: form.title.clone(), menu: "", live: false, content }
 }
 
-fn field(field: &Field, value: &str, complaint: Option<&Markup>, focus: bool) -> Markup {
+fn field(field: &Field, value: &str, complaint: Option<&Html>, focus: bool) -> Html {
     let name = &field.name;
     let (described, invalid) = (format!("{name}-wrong {name}-help"), complaint.map(|_| "true"));
     let proposals = if let Input::Proposed(proposals) = &field.input { Some(proposals) } else { None };

@@ -11,7 +11,7 @@ use crate::texts::t;
 use cib_core::xml::{Document, Limits};
 use harness_client::history::{History, Period, Transition, during, reasons, transitions, triggers};
 use harness_node::journal::incident::find_incidents;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// How far around a moment its decision is looked for.
 const AROUND: i64 = 10 * MINUTE;
@@ -45,13 +45,13 @@ pub(super) fn page(visit: &Context<'_>) -> Option<Page> {
 }
 
 /// The state that a decision was made on.
-fn state(history: &History, one: &Transition) -> Result<Snapshot, Markup> {
+fn state(history: &History, one: &Transition) -> Result<Snapshot, Html> {
     let input = one.input.as_ref().ok_or_else(|| t!("input-not-kept"))?;
     let snapshot = || Snapshot::of(Document::parse_with(&history.input(input)?, &Limits::file())?, None, None);
     snapshot().map_err(|error| html! { span lang="en" { (error.to_string()) } })
 }
 
-fn content(history: &History, period: Period, all: &[Transition], at: usize) -> Markup {
+fn content(history: &History, period: Period, all: &[Transition], at: usize) -> Html {
     let one = &all[at];
     let before = all[..at].iter().rev().find(|other| other.input.is_some());
     let next = all[at + 1..].iter().find(|other| !other.is_empty());

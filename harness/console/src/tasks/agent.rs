@@ -10,7 +10,7 @@ use agents::standard::{AgentName, Metadata, Standard};
 use cib_core::quoting;
 use harness_client::history::is_secret;
 use harness_client::resource_agents::metadata;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeMap;
 
 /// The prefix of the field names for agent parameters.
@@ -116,7 +116,7 @@ fn fields(name: &str, agent: &Metadata, set: &BTreeMap<String, String>) -> Vec<F
     fields
 }
 
-fn about(agent: &Metadata) -> Markup {
+fn about(agent: &Metadata) -> Html {
     html! { span lang="en" { (if agent.longdesc.trim().is_empty() { &agent.shortdesc } else { &agent.longdesc }) } }
 }
 

@@ -5,7 +5,7 @@ use crate::snapshot::Snapshot;
 use crate::texts::t;
 use cib_core::options::ClusterOption;
 use cib_core::rules::{parse_boolean, parse_interval};
-use maud::Markup;
+use maud::Html;
 use std::net::{IpAddr, Ipv4Addr};
 
 /// What a field accepts.
@@ -33,7 +33,7 @@ pub(crate) enum Check {
 
 impl Field {
     /// What is wrong with an answer.
-    pub(super) fn complaint(&self, answer: &str, snapshot: &Snapshot) -> Option<Markup> {
+    pub(super) fn complaint(&self, answer: &str, snapshot: &Snapshot) -> Option<Html> {
         match &self.input {
             _ if answer.is_empty() => self.required.then(|| t!("wrong-empty")),
             _ if answer.contains(char::is_control) => Some(t!("wrong-control")),
@@ -45,7 +45,7 @@ impl Field {
 
 impl Check {
     /// What is wrong with an answer that is not empty.
-    pub(super) fn complaint(self, answer: &str, snapshot: &Snapshot) -> Option<Markup> {
+    pub(super) fn complaint(self, answer: &str, snapshot: &Snapshot) -> Option<Html> {
         let (state, cib) = (&snapshot.state, &snapshot.cib);
         let unless = |is_right: bool, key: &str| (!is_right).then(|| t!(key, value = answer));
         match self {

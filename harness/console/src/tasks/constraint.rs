@@ -6,7 +6,7 @@ use crate::snapshot::{Snapshot, State};
 use crate::texts::t;
 use cib_core::crmsh::Configuration;
 use cib_core::quoting;
-use maud::Markup;
+use maud::Html;
 
 /// The default weight of a preference.
 const WEIGHT: i64 = 100;
@@ -15,7 +15,7 @@ const KEYWORDS: [&str; 5] = ["location", "colocation", "order", "rsc_ticket", "x
 
 /// `of`: the constraint that is to be changed; else the resource that a new one is about, if that is known.
 pub(super) fn form<'s>(snapshot: &'s Snapshot, of: &str) -> Option<Form<'s>> {
-    let form = |title: &str, about: Markup, (fields, lines)| {
+    let form = |title: &str, about: Html, (fields, lines)| {
         Some(Form { title: t!(title), about, fields, back: "/constraints".to_owned(), lines })
     };
     let Some(old) = snapshot.state.constraints.iter().find(|constraint| constraint.id == of) else {

@@ -14,7 +14,7 @@ use super::exchange::HttpRequest;
 use super::setups;
 use super::snapshot::Snapshot;
 use agents::process::Places;
-use maud::Markup;
+use maud::Html;
 
 /// How a field is filled in.
 pub(super) enum Input {
@@ -24,14 +24,14 @@ pub(super) enum Input {
     /// Text, with proposals.
     Proposed(Vec<String>),
     /// One of these values, each with its label.
-    Choice(Vec<(String, Markup)>),
+    Choice(Vec<(String, Html)>),
 }
 
 /// A field of a form.
 pub(super) struct Field {
     pub(super) name: String,
-    pub(super) label: Markup,
-    pub(super) help: Markup,
+    pub(super) label: Html,
+    pub(super) help: Html,
     /// Its initial value.
     pub(super) value: String,
     pub(super) input: Input,
@@ -43,13 +43,13 @@ pub(super) struct Field {
 
 impl Field {
     /// A field for text that has to be filled in.
-    pub(super) fn new(name: &str, label: Markup, check: Check) -> Field {
-        let (name, help, value) = (name.to_owned(), Markup::default(), String::new());
+    pub(super) fn new(name: &str, label: Html, check: Check) -> Field {
+        let (name, help, value) = (name.to_owned(), Html::default(), String::new());
         Field { name, label, help, value, input: Input::Text, check, required: true, rare: false }
     }
 
     /// A choice, of which the first is preset.
-    fn choice(name: &str, label: Markup, choices: Vec<(String, Markup)>) -> Field {
+    fn choice(name: &str, label: Html, choices: Vec<(String, Html)>) -> Field {
         let value = choices.first().map(|(value, _)| value.clone()).unwrap_or_default();
         let required = !value.is_empty() || choices.is_empty();
         Field { value, required, input: Input::Choice(choices), ..Field::new(name, label, Check::Any) }
@@ -63,12 +63,12 @@ impl Field {
 }
 
 /// The result of a form whose fields are each valid: `crm` commands, or the name of a field and its error.
-type Lines<'s> = Box<dyn Fn(&dyn Fn(&str) -> String) -> Result<String, (&'static str, Markup)> + 's>;
+type Lines<'s> = Box<dyn Fn(&dyn Fn(&str) -> String) -> Result<String, (&'static str, Html)> + 's>;
 
 /// A form.
 pub(super) struct Form<'s> {
-    pub(super) title: Markup,
-    pub(super) about: Markup,
+    pub(super) title: Html,
+    pub(super) about: Html,
     pub(super) fields: Vec<Field>,
     /// The page from which people come.
     pub(super) back: String,
@@ -105,7 +105,7 @@ impl<'s> Form<'s> {
     ///
     /// # Errors
     /// The names of the fields that are wrong, each with what is wrong.
-    pub(super) fn lines(&self, asked: &HttpRequest, snapshot: &Snapshot) -> Result<String, Vec<(String, Markup)>> {
+    pub(super) fn lines(&self, asked: &HttpRequest, snapshot: &Snapshot) -> Result<String, Vec<(String, Html)>> {
         let wrong = |field: &Field| Some((field.name.clone(), field.complaint(field.answer(asked), snapshot)?));
         let complaints: Vec<_> = self.fields.iter().filter_map(wrong).collect();
         if !complaints.is_empty() {

@@ -6,15 +6,15 @@ use crate::texts::{self, t};
 use cib_core::options::{ClusterOption, Kind, cluster_option};
 use cib_core::quoting;
 use cib_core::rules::parse_interval;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// What an option does.
-pub(crate) fn about(option: &ClusterOption) -> Markup {
+pub(crate) fn about(option: &ClusterOption) -> Html {
     html! { (texts::find(&format!("about.{}", option.name)).unwrap_or(option.about)) "." }
 }
 
 /// What is wrong with a value of an option.
-pub(crate) fn complaint(option: &ClusterOption, value: &str) -> Option<Markup> {
+pub(crate) fn complaint(option: &ClusterOption, value: &str) -> Option<Html> {
     let is_right = match option.kind {
         // The cluster takes any text for these, and reads what it does not understand as the default.
         Kind::Timeout => parse_interval(value.trim_start_matches('-')).is_ok(),

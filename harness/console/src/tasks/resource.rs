@@ -5,7 +5,7 @@ use crate::pages::parts::resource_address;
 use crate::snapshot::{self, Resource, State};
 use crate::texts::t;
 use cib_core::quoting;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Moves a resource to a node, or bans it from one.
 pub(super) fn place<'s>(state: &State, resource: &Resource, ban: bool) -> Option<Form<'s>> {
@@ -74,7 +74,7 @@ pub(super) fn group<'s>(state: &'s State, id: &str) -> Form<'s> {
     let groups = state.resources.iter().filter(is_group).map(|group| group.id.clone()).collect();
     let field = Field { input: Input::Proposed(groups), ..Field::new("group", t!("field-group"), Check::Any) };
     let member = quoting::crm(id).into_owned();
-    let lines = move |answer: &dyn Fn(&str) -> String| -> Result<String, (&'static str, Markup)> {
+    let lines = move |answer: &dyn Fn(&str) -> String| -> Result<String, (&'static str, Html)> {
         let group = answer("group");
         match state.resource(&group) {
             Some(found) if is_group(&found) => Ok(format!("configure modgroup {} add {member}", quoting::crm(&group))),

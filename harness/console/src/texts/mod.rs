@@ -10,7 +10,7 @@ use crate::pages::parts;
 use harness_client::history::time_of_day;
 use harness_node::journal::sentence::{self, Sentence, Word};
 use harness_node::journal::texts::{Piece, Texts, pieces};
-use maud::{Markup, html};
+use maud::{Html, html};
 use policy_core::scheduler::choices::Chosen;
 use std::cell::Cell;
 use std::sync::LazyLock;
@@ -55,9 +55,10 @@ pub(super) fn find(key: &str) -> Option<&'static str> {
 }
 
 /// Fills the placeholders of a text. If `count` is 1, uses the text `KEY.one` if there is one.
-pub(super) fn filled(key: &str, words: &[(&str, Markup)]) -> Markup {
+pub(super) fn filled(key: &str, words: &[(&str, Html)]) -> Html {
     let word = |name: &str| words.iter().find(|(known, _)| *known == name).map(|(_, word)| word);
-    let one = word("count").filter(|count| count.0 == "1").and_then(|_| find(&format!("{key}.one")));
+    let one =
+        word("count").filter(|&count| count.clone().into_string() == "1").and_then(|_| find(&format!("{key}.one")));
     html! {
         @for piece in pieces(one.or_else(|| find(key)).unwrap_or(key)) {
             @match piece {
@@ -69,27 +70,27 @@ pub(super) fn filled(key: &str, words: &[(&str, Markup)]) -> Markup {
 }
 
 /// An English text, marked as such on a page in another language.
-pub(super) fn untranslated(text: impl std::fmt::Display) -> Markup {
+pub(super) fn untranslated(text: impl std::fmt::Display) -> Html {
     html! { @if CURRENT.get() == 0 { (text) } @else { span lang="en" { (text) } } }
 }
 
 /// The warning about a choice that gives up a guarantee. The English text is in the table of choices.
-pub(super) fn choice(chosen: &Chosen) -> Markup {
+pub(super) fn choice(chosen: &Chosen) -> Html {
     let translated = find(&format!("choice.{}", chosen.choice.key));
     html! { (chosen.settings) ": " (translated.unwrap_or(chosen.choice.consequence)) "." }
 }
 
 /// A sentence about the cluster, in which names lead to their pages.
-pub(super) fn with_links(sentence: &Sentence) -> Markup {
+pub(super) fn with_links(sentence: &Sentence) -> Html {
     written(sentence, true)
 }
 
 /// A sentence about the cluster, as plain text.
-pub(super) fn without_links(sentence: &Sentence) -> Markup {
+pub(super) fn without_links(sentence: &Sentence) -> Html {
     written(sentence, false)
 }
 
-fn written(sentence: &Sentence, links: bool) -> Markup {
+fn written(sentence: &Sentence, links: bool) -> Html {
     let word = |word: &Word| match word {
         Word::Resource(id) if links => parts::resource(id.split(':').next().unwrap_or(id)),
         Word::Node(name) if links => parts::node(name),
@@ -101,14 +102,14 @@ fn written(sentence: &Sentence, links: bool) -> Markup {
         Word::List(gap, parts) => {
             html! { @for (at, part) in parts.iter().enumerate() { @if at > 0 { (gap) } (written(part, links)) } }
         }
-        _ => Markup::default(),
+        _ => Html::default(),
     };
     let words: Vec<_> = sentence.words.iter().map(|(name, given)| (*name, word(given))).collect();
     filled(sentence.key, &words)
 }
 
 /// A length of time.
-pub(super) fn span(milliseconds: u64) -> Markup {
+pub(super) fn span(milliseconds: u64) -> Html {
     html! { (sentence::span(milliseconds).replace('.', find("decimal-point").unwrap_or("."))) }
 }
 

@@ -1,12 +1,12 @@
 //! Translates the scheduler's reasons.
 
 use super::{t, untranslated};
-use maud::{Markup, html};
+use maud::{Html, html};
 use policy_core::display::report::{Explanation, Outcome};
 use policy_core::scheduler::model::Cause;
 
 /// The first sentence of an explanation.
-pub(crate) fn outcome(Explanation { resource: id, outcome, .. }: &Explanation) -> Markup {
+pub(crate) fn outcome(Explanation { resource: id, outcome, .. }: &Explanation) -> Html {
     match outcome {
         Outcome::Stays { node, promoted: false } => t!("why.stays", resource = id, node = node),
         Outcome::Stays { node, promoted: true } => t!("why.stays-promoted", resource = id, node = node),
@@ -26,13 +26,13 @@ pub(crate) fn outcome(Explanation { resource: id, outcome, .. }: &Explanation) -
 }
 
 /// The sentences between the outcome and those about rejected nodes.
-pub(crate) fn details(why: &Explanation) -> impl Iterator<Item = Markup> {
+pub(crate) fn details(why: &Explanation) -> impl Iterator<Item = Html> {
     let chosen = why.chosen.iter().map(|(node, cause)| t!("why.on", node = node, reason = reason(cause)));
     why.notes.iter().map(|note| html! { (reason(note)) "." }).chain(chosen)
 }
 
 /// A cause in the language in use, or in English if it has no translation.
-pub(crate) fn reason(cause: &Cause) -> Markup {
+pub(crate) fn reason(cause: &Cause) -> Html {
     match cause {
         Cause::All(all) => html! { @for (at, part) in all.iter().enumerate() { @if at > 0 { "; " } (reason(part)) } },
         Cause::Scored(cause, score) => html! { (reason(cause)) " (" (score) ")" },

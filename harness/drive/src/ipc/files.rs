@@ -6,15 +6,15 @@
 //! changes the words that both sides use at once: `FUTEX_WAKE_OP` does that atomically, and fails with `EFAULT` where
 //! there is no page (futex(2)). The mapping only gives these words an address.
 
-use crate::os::files::with_suffix;
 use rustix::fs::{FallocateFlags, fallocate};
 use rustix::io::Errno;
 use rustix::thread::futex::{self, Flags, WakeOp, WakeOpCmp};
+use std::ffi::OsString;
 use std::fs::{File, OpenOptions};
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileExt, OpenOptionsExt, fchown};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
 use totem_core::ipc::MAX_MESSAGE;
@@ -62,7 +62,8 @@ impl Files {
     pub(super) fn create(stem: &Path, size: usize, owner: Owner) -> io::Result<Files> {
         let length = (MAX_MESSAGE + 13).next_multiple_of(rustix::param::page_size());
         let words = (length / 4) as u32;
-        let [header, data] = ["-header", "-data"].map(|ending| with_suffix(stem, ending));
+        let [header, data] =
+            ["-header", "-data"].map(|ending| PathBuf::from(OsString::from_iter([stem.as_os_str(), ending.as_ref()])));
         let fields: [(u64, &[u8]); 5] = [
             (8, &words.to_ne_bytes()),
             (12, header.as_os_str().as_bytes()),

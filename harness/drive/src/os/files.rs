@@ -1,14 +1,7 @@
 //! Helpers for paths, files and sockets.
 
 use std::io::{self, ErrorKind, Write};
-use std::path::{Path, PathBuf};
-
-/// The path with something added to its name.
-pub(crate) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
-    let mut name = path.as_os_str().to_owned();
-    name.push(suffix);
-    name.into()
-}
+use std::path::Path;
 
 pub(crate) fn with_path(path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}", path.display()))

@@ -36,7 +36,7 @@ mod tests {
         let file = open();
         let copy = file.try_clone().unwrap();
         let locked = Locked::new(file).unwrap();
-        assert!(matches!(Locked::new(open()), Err(TryLockError::WouldBlock)));
+        std::assert_matches!(Locked::new(open()), Err(TryLockError::WouldBlock));
         drop(locked);
         Locked::new(open()).unwrap();
         drop(copy);

@@ -104,9 +104,7 @@ impl Key {
     /// The secret that is about to replace this one.
     async fn successor(&self) -> Option<[u8; 32]> {
         let Held::File(path) = &self.0 else { return None };
-        let mut next = path.clone().into_os_string();
-        next.push(".next");
-        Key::in_file(next).secret().await.ok()
+        Key::in_file(path.with_added_extension("next")).secret().await.ok()
     }
 
     /// The secret for the next connection. If it is in a file, another thread reads that.

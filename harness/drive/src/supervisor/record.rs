@@ -6,7 +6,7 @@
 //! means that anything may be active.
 
 use super::json_line;
-use crate::os::files::{with_path, with_suffix};
+use crate::os::files::with_path;
 use harness_file::Replacement;
 use harness_node::supervisor::{Message, NodeState};
 use serde::{Deserialize, Serialize};
@@ -43,7 +43,7 @@ fn boot_id() -> String {
 }
 
 fn path_of(socket: &Path) -> PathBuf {
-    with_suffix(socket, ".active")
+    socket.with_added_extension("active")
 }
 
 /// Where the running agents of the node or remote host with this control socket are recorded.

@@ -666,7 +666,7 @@ impl Core {
     fn update_claim(&mut self, request: RequestId) {
         let standing = self.services.standing(self.clock.now(), request);
         let Some(status) = self.claims.get(&request) else { return };
-        debug_assert!(matches!(*status.borrow(), Claim::Waiting | Claim::Granted { .. }), "{request:?} has ended");
+        std::debug_assert_matches!(*status.borrow(), Claim::Waiting | Claim::Granted { .. }, "{request:?} has ended");
         match standing {
             Standing::Waiting => {}
             // A doubtful grant is safe to pass on, because holders also check the lease each time.

@@ -138,7 +138,7 @@ mod tests {
         assert_eq!(settle(), Some(None));
         assert!(!vm_clock.is_disrupted());
         std::fs::write(&file, page(3, 2)).unwrap();
-        assert!(matches!(settle(), Some(Some(_))));
+        std::assert_matches!(settle(), Some(Some(_)));
 
         std::fs::write(&file, [0; LENGTH]).unwrap();
         assert!(!VmClock::with_page(file.path()).is_available(), "that is another device");

@@ -202,7 +202,7 @@ fn an_interrupted_restore_is_complete_or_can_be_repeated() {
     let check = |image: &Image, acknowledged| {
         volume.load(image);
         let again = restore(&config, file.clone());
-        assert!(matches!((again, acknowledged), (Ok(_), 0) | (Err(BackupError::NotEmpty(_)), _)));
+        std::assert_matches!((again, acknowledged), (Ok(_), 0) | (Err(BackupError::NotEmpty(_)), _));
         assert_eq!(restart(&volume, &volume.image()), (Some(at), at.ring));
     };
     let work = |acknowledge: &dyn Fn(usize)| acknowledge(restore(&config, file.clone()).is_ok().into());

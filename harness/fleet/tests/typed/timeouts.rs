@@ -29,7 +29,7 @@ impl AsyncState for Gated {
 async fn assert_lags(world: &mut World, in_replay: bool) {
     let health = world.run(world.fleet(0).health()).await;
     assert!(health.live && !health.ready);
-    assert!(matches!(health.view.troubles[..], [Trouble::Lagging { replaying, .. }] if replaying == in_replay));
+    std::assert_matches!(health.view.troubles[..], [Trouble::Lagging { replaying, .. }] if replaying == in_replay);
 }
 
 #[tokio::test]

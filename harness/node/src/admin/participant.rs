@@ -114,7 +114,7 @@ impl Participant {
             Step::Commit => {
                 // The commit point. If it fails, the change stays pending, and the timeout does what a restart would.
                 host.storage().remove_undo_record()?;
-                let saved = change.record.save_copy(host.storage(), ".previous", &change.record.conf.old);
+                let saved = change.record.save_copy(host.storage(), "previous", &change.record.conf.old);
                 self.change = None;
                 saved?;
             }

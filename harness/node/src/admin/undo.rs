@@ -52,15 +52,14 @@ impl UndoRecord {
             }
         }
         // This only saves the administrator's work, so a full disk must not fail the rollback.
-        let _ = self.save_copy(storage, ".failed", &self.conf.new);
+        let _ = self.save_copy(storage, "failed", &self.conf.new);
         Ok(restored)
     }
 
     /// Writes `file` next to `corosync.conf`, unless the change leaves that as it is.
-    pub(super) fn save_copy(&self, storage: &mut dyn Storage, suffix: &str, file: &File) -> io::Result<()> {
-        let mut path = storage.conf_path().as_os_str().to_owned();
-        path.push(suffix);
-        if self.conf.old == self.conf.new { Ok(()) } else { storage.write(path.as_ref(), file) }
+    pub(super) fn save_copy(&self, storage: &mut dyn Storage, extension: &str, file: &File) -> io::Result<()> {
+        let path = storage.conf_path().with_added_extension(extension);
+        if self.conf.old == self.conf.new { Ok(()) } else { storage.write(&path, file) }
     }
 }
 

@@ -270,10 +270,10 @@ mod tests {
         assert_eq!(with(7, "b", "[::1]:2"), DuplicateId(7));
         assert_eq!(with(2, "A", "[::1]:2"), DuplicateName("A".into()));
         assert_eq!(with(2, "b", "[::1]:7001"), DuplicateAddress(address("[::1]:7001")));
-        assert!(matches!(with(2, "b", "127.0.0.1:2"), Ring(_)));
+        std::assert_matches!(with(2, "b", "127.0.0.1:2"), Ring(_));
         assert_eq!(error(alone().two_node(true)), NotTwoNodes(1));
         assert_eq!(error(alone().token_timeout(Duration::MAX)), TokenTimeout(Duration::MAX));
-        assert!(matches!(error(alone().token_timeout(Duration::from_millis(1))), Ring(_)));
-        assert!(matches!(error(alone().initial_configuration("primitive")), Configuration(_)));
+        std::assert_matches!(error(alone().token_timeout(Duration::from_millis(1))), Ring(_));
+        std::assert_matches!(error(alone().initial_configuration("primitive")), Configuration(_));
     }
 }

@@ -183,9 +183,9 @@ mod tests {
         let mut connections = Connections::default();
         connections.describe("far", ("ocf".into(), "heartbeat".into(), "Dummy".into()));
         connections.handle_event("n1", "far", RemoteEvent::Closed);
-        assert!(matches!(
+        std::assert_matches!(
             connections.outbox.take()[..],
             [Output::Driver(_), Output::Disconnected, Output::Agent(_, None), Output::Controller(RemoteInput::Lost)]
-        ));
+        );
     }
 }

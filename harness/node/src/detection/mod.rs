@@ -69,8 +69,8 @@ mod tests {
     #[test]
     fn with_watchdogs_only_the_timers_of_the_ring_count() {
         let (node, mut detection) = (Fixture::new(3, ""), Detection::default());
-        assert!(matches!(detection.update_signs(&node.at(0), false), Some(Wish::Heed(it)) if it.closed_ports));
+        std::assert_matches!(detection.update_signs(&node.at(0), false), Some(Wish::Heed(it)) if it.closed_ports);
         assert!(detection.update_signs(&node.at(1), false).is_none());
-        assert!(matches!(detection.update_signs(&node.at(2), true), Some(Wish::Heed(it)) if !it.closed_ports));
+        std::assert_matches!(detection.update_signs(&node.at(2), true), Some(Wish::Heed(it)) if !it.closed_ports);
     }
 }

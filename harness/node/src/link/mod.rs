@@ -101,6 +101,6 @@ mod tests {
         let (node, mut link) = (Fixture::new(2, ""), Link::default());
         link.open(&NodeState::default());
         let sent = Vec::from_iter(std::iter::from_fn(|| link.poll(&node.at(0), false, true, || None)));
-        assert!(matches!(sent[..], [Message::Configured(_), Message::WatchdogFencing(true), Message::Serving]));
+        std::assert_matches!(sent[..], [Message::Configured(_), Message::WatchdogFencing(true), Message::Serving]);
     }
 }

@@ -275,11 +275,11 @@ mod tests {
         let (agent, port) = (AgentName::ocf("heartbeat", "Dummy"), ("port".to_owned(), "80".to_owned()));
         let web = Resource { agent, parameters: [port.clone()].into(), promoted: false, incoming: false };
         machines.inherit([("web".to_owned(), web)], true);
-        assert!(matches!(machines.outbox.take()[..], [Output::Controller(_), Output::Claim { .. }]));
+        std::assert_matches!(machines.outbox.take()[..], [Output::Controller(_), Output::Claim { .. }]);
         assert!(!machines.is_idle());
 
         let stop = Operation { task: "stop".into(), ..Definition::of_connection(None).probe(None, "web") };
         machines.execute(&node.at(0), &Ownership::new(1, 1), stop);
-        assert!(matches!(&machines.outbox.take()[..], [Output::Run(stop)] if stop.parameters == [port]));
+        std::assert_matches!(&machines.outbox.take()[..], [Output::Run(stop)] if stop.parameters == [port]);
     }
 }

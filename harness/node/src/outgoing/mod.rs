@@ -113,6 +113,6 @@ mod tests {
         outgoing.send(&node.at(0), &Message::First(Envelope::Cib(Vec::new())));
         assert!(outgoing.poll().is_none());
         outgoing.leave();
-        assert!(matches!([outgoing.poll(), outgoing.poll()], [Some(Wish::Leave), None]));
+        std::assert_matches!([outgoing.poll(), outgoing.poll()], [Some(Wish::Leave), None]);
     }
 }

@@ -211,8 +211,8 @@ mod tests {
         let theirs = [Address { node: totem_core::wire::NodeId(2), pid: 9, reason: totem_core::groups::Reason::None }];
         let mut peers = Peers::default();
         peers.notice_pacemaker(&node.at(0), &theirs, true);
-        assert!(matches!(peers.outbox.take()[..], [Output::Exit(1)]));
+        std::assert_matches!(peers.outbox.take()[..], [Output::Exit(1)]);
         peers.notice_pacemaker(&node.at(0), &theirs, false);
-        assert!(matches!(peers.outbox.take()[..], [Output::Switch]));
+        std::assert_matches!(peers.outbox.take()[..], [Output::Switch]);
     }
 }

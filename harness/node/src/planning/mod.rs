@@ -297,7 +297,7 @@ mod tests {
         let mut planning = Planning::new(&node.config);
         let input = planning.input(&node.at(0));
         assert_eq!(Vec::from_iter(crate::cib::configured_members(&input)), [(1, "n1"), (2, "n2")]);
-        assert!(matches!(planning.outbox.take()[..], [Output::Write(_)]));
+        std::assert_matches!(planning.outbox.take()[..], [Output::Write(_)]);
         assert_eq!(planning.unseen(), [2]);
     }
 }

@@ -495,7 +495,7 @@ mod tests {
         sent(&mut executor);
         let at = executor.poll_timeout().expect("it waits");
         executor.handle_timeout(at);
-        assert!(matches!(executor.poll_output(), Some(RemoteHostOutput::Kill { .. })));
+        std::assert_matches!(executor.poll_output(), Some(RemoteHostOutput::Kill { .. }));
         assert_eq!(sent(&mut executor), [(7, FromRemote::Agent(agent, None))]);
         assert_eq!(executor.poll_timeout(), None);
     }

@@ -415,6 +415,6 @@ mod tests {
         assert_eq!(session.accept(Request::Crm("node fence N2".into())), Ok(()));
         let standby = Request::Standby { node: "n9".into(), standby: true };
         assert_eq!(session.accept(standby), Err(RequestError::Node("n9".into())));
-        assert!(matches!(&session.into_commands()[..], [Command::Log(_), Command::Fence(it)] if it.target == "n2"));
+        std::assert_matches!(&session.into_commands()[..], [Command::Log(_), Command::Fence(it)] if it.target == "n2");
     }
 }

@@ -245,6 +245,6 @@ mod tests {
         requests.write(&node.at(0), Writer::Controller(7), &[CibWrite::merge("status", |_, _| {})]);
         let [Output::Submit { id, .. }] = requests.outbox.take()[..] else { panic!("not submitted") };
         (0..2).for_each(|_| requests.handle_reply(&node.at(1), id, Ok(()), None));
-        assert!(matches!(requests.outbox.take()[..], [Output::ControllerWritten { call: 7, ok: true }]));
+        std::assert_matches!(requests.outbox.take()[..], [Output::ControllerWritten { call: 7, ok: true }]);
     }
 }

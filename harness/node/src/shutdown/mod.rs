@@ -204,7 +204,7 @@ impl Shutdown {
 
     /// This node has left the in-sync replicas. If the others `must_be_told`, it waits for that.
     pub(crate) fn handle_resigned(&mut self, cx: &Context<'_>, must_be_told: bool) {
-        debug_assert!(matches!(self.phase, Phase::Withdrawing { .. }), "this answers `Output::Resign`");
+        std::debug_assert_matches!(self.phase, Phase::Withdrawing { .. }, "this answers `Output::Resign`");
         self.phase = if cx.config.totem.quorum.allow_downscale {
             self.outbox.push(Output::WithdrawVotes);
             Phase::Resigning { until: cx.now + LEAVE_DELAY, early: false }

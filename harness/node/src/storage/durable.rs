@@ -487,7 +487,7 @@ mod tests {
 
         assert!(storage.poll_write(cx.now).is_some() && storage.outbox.is_empty());
         storage.handle_stored(&cx);
-        assert!(matches!(storage.outbox.take()[..], [Output::Release(replica::Output::Reply { .. })]));
+        std::assert_matches!(storage.outbox.take()[..], [Output::Release(replica::Output::Reply { .. })]);
     }
 
     #[test]

@@ -131,14 +131,14 @@ mod tests {
             Candidates { own: own.cloned(), found: used.clone(), is_signed, has_written }.choose(Some(member))
         };
         let us = || Member { cluster: None, node: 2, allows_untried: true };
-        assert!(matches!(choose(None, false, None, us()), Choice::Restored));
-        assert!(matches!(choose(Some(&used), true, Some(false), us()), Choice::Restored));
-        assert!(matches!(choose(Some(&used), true, None, us()), Choice::Own));
-        assert!(matches!(choose(Some(&waiting), true, Some(true), us()), Choice::Own));
-        assert!(matches!(choose(Some(&waiting), true, None, us()), Choice::Pacemaker(_)));
-        assert!(matches!(choose(None, true, None, Member { node: 3, ..us() }), Choice::Own));
-        assert!(matches!(choose(None, true, None, Member { cluster: Some("other"), ..us() }), Choice::Own));
-        assert!(matches!(choose(None, true, None, Member { allows_untried: false, ..us() }), Choice::Untried(_)));
+        std::assert_matches!(choose(None, false, None, us()), Choice::Restored);
+        std::assert_matches!(choose(Some(&used), true, Some(false), us()), Choice::Restored);
+        std::assert_matches!(choose(Some(&used), true, None, us()), Choice::Own);
+        std::assert_matches!(choose(Some(&waiting), true, Some(true), us()), Choice::Own);
+        std::assert_matches!(choose(Some(&waiting), true, None, us()), Choice::Pacemaker(_));
+        std::assert_matches!(choose(None, true, None, Member { node: 3, ..us() }), Choice::Own);
+        std::assert_matches!(choose(None, true, None, Member { cluster: Some("other"), ..us() }), Choice::Own);
+        std::assert_matches!(choose(None, true, None, Member { allows_untried: false, ..us() }), Choice::Untried(_));
     }
 
     #[test]

@@ -83,7 +83,7 @@ fn resources_are_stopped_once_after_two_seconds() {
     assert_eq!(changes(&outputs), ["stop web 20"]);
     assert!(outputs.contains(&(Duration::from_secs(2), Output::ClosePorts)));
     assert_eq!(outputs.iter().filter(|(_, output)| *output == Output::StartNode).count(), MAX_ATTEMPTS as usize + 1);
-    assert!(matches!(outputs.last(), Some((_, Output::End))));
+    std::assert_matches!(outputs.last(), Some((_, Output::End)));
 }
 
 #[test]
@@ -127,7 +127,7 @@ fn unmanaged_resources_stay_and_are_announced() {
     ] {
         let outputs = crash(supervising(&format!("{WEB}{setting}"), &["web"]), "");
         assert!(changes(&outputs).is_empty(), "{setting}");
-        assert!(matches!(outputs.last(), Some((_, Output::Send(notice))) if notice.names("web")), "{setting}");
+        std::assert_matches!(outputs.last(), Some((_, Output::Send(notice))) if notice.names("web"), "{setting}");
     }
 }
 

@@ -147,7 +147,7 @@ fn orders_count_from_those_who_know_the_confirmed_format() {
     let accepts = |members: &Members, incarnation| members.accepts(2, stamp(incarnation).unwrap(), &order);
     let mut members = Members::new(1, "9.9", &[], &(1..=2), 1);
     assert!(accepts(&members, 1), "not confirmed");
-    assert!(matches!(members.learn_format(2, "n3", false), Some(NewFormat::Adopted(_))));
+    std::assert_matches!(members.learn_format(2, "n3", false), Some(NewFormat::Adopted(_)));
     assert!(!accepts(&members, 1));
     members.introduced(2, introduction(2, 1));
     assert!(accepts(&members, 1));

@@ -109,7 +109,7 @@ fn what_is_not_understood_has_a_name() {
     let framed_now = framed(STAMP, "cib", &7);
     assert_eq!(Message::decode(&framed_now, 1).1, Err(Unread::Format), "as the first release");
     let endless = "\u{7}".repeat(100_000);
-    assert!(matches!(unread(&framed(STAMP, &endless, &7)), Unread::Kind(name) if name.len() <= MAX_NAME_LEN));
+    std::assert_matches!(unread(&framed(STAMP, &endless, &7)), Unread::Kind(name) if name.len() <= MAX_NAME_LEN);
 }
 
 /// A message cut short anywhere is an error or, if only optional fields are missing, another message; it never panics.

@@ -92,7 +92,7 @@ fn a_lost_member_is_not_removed_after_the_others_have_restarted() {
     cluster.net.partition(|at| at == 2);
     [0, 1].into_iter().for_each(|at| cluster.crash(at));
     cluster.pass(30_000);
-    assert!(matches!(cluster.ask(0, remove(2)), Outcome::Refused(RequestError::NotNow(_))));
+    std::assert_matches!(cluster.ask(0, remove(2)), Outcome::Refused(RequestError::NotNow(_)));
     // Nor is its entry, without which nobody would fence it.
     assert!(refusal(cluster.ask(0, |node, now| node.change(now, |it| it.remove("n2")))).contains("may still run"));
     let delete = Request::Crm("node delete n2".to_owned());

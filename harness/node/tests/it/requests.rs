@@ -74,7 +74,7 @@ fn a_change_can_only_configure() {
     ];
     for (change, cause) in changes {
         let outcome = cluster.ask(0, |node, now| node.change(now, change));
-        assert!(matches!(&outcome, Outcome::Refused(error) if error.to_string().contains(cause)), "{outcome:?}");
+        std::assert_matches!(&outcome, Outcome::Refused(error) if error.to_string().contains(cause));
     }
 }
 
@@ -136,7 +136,7 @@ fn requests_end_before_their_node() {
         cluster.pass(100);
     }
     assert_eq!(cluster.outcomes.keys().map(|(_, id)| *id).collect::<Vec<_>>(), requests);
-    assert!(matches!(cluster.outcomes.values().last(), Some(Outcome::Refused(_))));
+    std::assert_matches!(cluster.outcomes.values().last(), Some(Outcome::Refused(_)));
 }
 
 /// Each node counts in an attribute of its own, and marks each request with another.
@@ -195,7 +195,7 @@ fn changes_on_two_members_take_effect_one_after_the_other() {
         cluster.pass(10_000);
         assert!(requests.iter().all(|key| cluster.outcomes[key] == Outcome::Stored), "{:?}", cluster.outcomes);
         let up = Vec::from_iter(["a", "b"].into_iter().filter(|name| !running(&cluster, name).is_empty()));
-        assert!(matches!(&up[..], [one] if survivors.contains(one)), "{up:?}");
+        std::assert_matches!(&up[..], [one] if survivors.contains(one));
     }
 }
 

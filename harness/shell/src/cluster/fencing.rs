@@ -297,7 +297,8 @@ fn last(live: &NodeClient, args: &Arguments, target: &str, output: &mut Output) 
             output.raw(&format!("  <last-fenced target=\"{}\" when=\"{when}\"/>\n", escape(target)));
         }
         (Some(moment), false) => {
-            let when = moment.to_zoned(jiff::tz::TimeZone::system()).strftime("%a %b %e %H:%M:%S %Y").to_string();
+            let when =
+                moment.to_zoned_datetime(jiff::tz::TimeZone::system()).strftime("%a %b %e %H:%M:%S %Y").to_string();
             output.document("", &format!("Node {target} last fenced at: {when}\n"));
         }
         (None, true) => {}

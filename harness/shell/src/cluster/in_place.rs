@@ -46,7 +46,7 @@ pub(super) fn follow_removal(
 /// Replaces a locked state directory with an empty one, and returns its new name.
 fn put_aside(state: &Path) -> io::Result<PathBuf> {
     let state = fs::canonicalize(state)?;
-    let aside = dated(&state, &jiff::Zoned::now());
+    let aside = dated(&state, &jiff::ZonedDateTime::now());
     fs::rename(&state, &aside)?;
     DirBuilder::new().recursive(true).mode(0o750).create(&state)?;
     // A process that still feeds the watchdog has to stay reachable.

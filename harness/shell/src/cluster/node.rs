@@ -635,7 +635,7 @@ pub(super) fn log(verbose: bool) -> Box<dyn FnMut(&Line)> {
     let mut printer = Printer::start();
     Box::new(move |line| {
         if line.kind != Kind::Detail || verbose {
-            let now = jiff::Zoned::now().strftime("%F %T%.3f");
+            let now = jiff::ZonedDateTime::now().strftime("%F %T%.3f");
             let node = line.node.as_deref().unwrap_or("-");
             let text = policy_core::display::report::printable(&line.text);
             printer.print(&format!("{now}  {:<10} {node:<10} {text}", line.kind.name()));

@@ -14,7 +14,7 @@ use harness_client::{ClientError, NodeClient};
 use harness_node::journal::{Entry, Kind, Severity, Step};
 use harness_tool::reading;
 use jiff::tz::TimeZone;
-use jiff::{Timestamp, Zoned};
+use jiff::{Timestamp, ZonedDateTime};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{self, Write};
@@ -158,7 +158,7 @@ fn collected(arguments: &Arguments, args: &[String]) -> Result<String, ReportErr
     } else if let Some(text) = arguments.look_for.iter().find(|text| regex(text).is_err()) {
         return Err(ReportError::InvalidSearch { text: text.clone() });
     }
-    let now = Zoned::now();
+    let now = ZonedDateTime::now();
     let time = |text: &Option<String>| text.as_ref().map(|text| parse_time(text, &now)).transpose();
     let (from, to) = (time(&arguments.from)?, time(&arguments.to)?);
     let from = from.unwrap_or(now.timestamp().as_millisecond() - 24 * 60 * 60 * 1000);
@@ -212,7 +212,7 @@ impl Files {
 /// # Errors
 /// Why there is no report.
 pub fn write(history: &History, options: &ReportOptions) -> Result<String, ReportError> {
-    let place = if options.as_directory { options.dest.clone() } else { with_ending(&options.dest) };
+    let place = if options.as_directory { options.dest.clone() } else { options.dest.with_added_extension("tar.bz2") };
     if place.exists() && !options.replace {
         return Err(ReportError::Exists { path: place });
     }
@@ -243,12 +243,6 @@ pub fn write(history: &History, options: &ReportOptions) -> Result<String, Repor
     }
     said += "It contains names of nodes, addresses, users and resources: check it before you give it to others.\n";
     Ok(said)
-}
-
-fn with_ending(dest: &Path) -> PathBuf {
-    let mut name = dest.as_os_str().to_owned();
-    name.push(".tar.bz2");
-    PathBuf::from(name)
 }
 
 fn archive(files: &Files, top: &Path, to: &mut fs::File) -> io::Result<()> {
@@ -359,7 +353,7 @@ fn description(history: &History, options: &ReportOptions) -> String {
         "Describe here what went wrong, and what you expected instead.\n\n\n\n\
          Date: {}\nBy: {}\nPeriod: {} - {}\n\
          Nodes: {}\nProgram: {}\n",
-        Zoned::now().strftime("%a %b %e %H:%M:%S %Z %Y"),
+        ZonedDateTime::now().strftime("%a %b %e %H:%M:%S %Z %Y"),
         options.by,
         time(options.period.from),
         time(options.period.to),
@@ -399,7 +393,7 @@ fn analysis(history: &History, options: &ReportOptions, confs: &BTreeMap<String,
 fn log(part: &Part, entries: &[Entry]) -> String {
     let mut log = String::new();
     for entry in entries {
-        let time = Timestamp::from_millisecond(entry.time).unwrap_or_default().to_zoned(TimeZone::system());
+        let time = Timestamp::from_millisecond(entry.time).unwrap_or_default().to_zoned_datetime(TimeZone::system());
         let step = entry.transition.as_ref().map(|transition| transition.step);
         let program = match entry.kind {
             Kind::Ring | Kind::Quorum => "corosync",

@@ -103,7 +103,7 @@ fn open(place: Folder) -> io::Result<(Arc<Site>, UnixListener)> {
 
 impl Site {
     fn log(&self, text: &str) {
-        let time = jiff::Zoned::now().strftime("%T%.3f");
+        let time = jiff::ZonedDateTime::now().strftime("%T%.3f");
         let mut events = lock(&self.events);
         events.1.push(format!("{time}  {text}"));
         if events.1.len() > MAX_EVENTS {
@@ -187,7 +187,7 @@ impl Site {
         drop(switch);
         self.log(&format!("the disk of {name} is full"));
         // A node notices it when it has something to store.
-        let (node, value) = (Some(name.to_owned()), Some(jiff::Zoned::now().strftime("%T%.3f").to_string()));
+        let (node, value) = (Some(name.to_owned()), Some(jiff::ZonedDateTime::now().strftime("%T%.3f").to_string()));
         let note = Request::SetAttribute { node, name: "filled-at".to_owned(), value, delay_ms: None, permanent: true };
         let live = NodeClient::at(self.place.socket(name).to_str());
         harness_drive::threads::spawn_or_run("order", move || _ = live.submit(note));

@@ -180,9 +180,7 @@ impl Secrets<'_> {
     }
 
     fn sign(path: &Path) -> PathBuf {
-        let mut name = path.as_os_str().to_owned();
-        name.push(".sign");
-        name.into()
+        path.with_added_extension("sign")
     }
 
     /// Returns the value, if it is a secret and its checksum is right.

@@ -328,6 +328,6 @@ fn accidental(what: &str) -> String {
 
 /// The prompt of a shell for a copy.
 fn prompt(name: &str) -> String {
-    let end = (0..=PROMPT.min(name.len())).rev().find(|&end| name.is_char_boundary(end)).unwrap_or(0);
+    let end = name.floor_char_boundary(PROMPT);
     format!("shadow[{}] # ", &name[..end])
 }

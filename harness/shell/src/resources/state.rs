@@ -66,5 +66,5 @@ pub(crate) fn change(source: &Source, request: Request, tool: &str) -> Result<()
 /// Writes a time as the tools show it, in local time.
 pub(super) fn date(seconds: i64) -> String {
     let moment = jiff::Timestamp::from_second(seconds).unwrap_or_default();
-    moment.to_zoned(jiff::tz::TimeZone::system()).strftime("%a %b %e %H:%M:%S %Y").to_string()
+    moment.to_zoned_datetime(jiff::tz::TimeZone::system()).strftime("%a %b %e %H:%M:%S %Y").to_string()
 }

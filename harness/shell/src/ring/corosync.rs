@@ -98,7 +98,7 @@ fn start(path: &Path, check: bool, here: bool, detached: bool) -> Result<ExitCod
 
 /// Prints a line in the format of the log on the terminal.
 fn say(level: &str, text: &str) {
-    let time = jiff::Zoned::now().strftime("%b %d %T%.3f");
+    let time = jiff::ZonedDateTime::now().strftime("%b %d %T%.3f");
     eprintln!("{time} {level:<7} [MAIN  ] {text}");
 }
 

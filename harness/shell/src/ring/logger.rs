@@ -188,7 +188,7 @@ impl Logger {
             "on" => "",
             _ => "%.3f",
         };
-        jiff::Zoned::now().strftime(&format!("{format}{fraction} ")).to_string()
+        jiff::ZonedDateTime::now().strftime(&format!("{format}{fraction} ")).to_string()
     }
 }
 

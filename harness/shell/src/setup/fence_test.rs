@@ -58,7 +58,7 @@ pub fn test_fencing(node: &str) -> Result<(), Problem> {
         println!("{node} is still in standby: `{}` ends that.", crm_command(&["node", "online", node]));
     }
     tested.and(restored)?;
-    crm(&format!("node attribute {node} set {TESTED} {}", jiff::Zoned::now().date()))?;
+    crm(&format!("node attribute {node} set {TESTED} {}", jiff::ZonedDateTime::now().date()))?;
     println!("{node} is back: fencing works for it.");
     let untested =
         |name: &&str| cib::entry(&before, "node", name).is_none_or(|it| cib::value(&before, it, TESTED).is_none());

@@ -84,7 +84,7 @@ pub(super) fn there<T>(read: io::Result<T>, path: &Path) -> Result<Option<T>, Se
 
 /// Renames those of the files that exist.
 pub(super) fn put_aside(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> Result<(), SetupError> {
-    let now = jiff::Zoned::now();
+    let now = jiff::ZonedDateTime::now();
     for path in paths {
         there(fs::rename(&path, dated(path.as_ref(), &now)), path.as_ref())?;
     }
@@ -92,10 +92,8 @@ pub(super) fn put_aside(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> Re
 }
 
 /// The name under which a file is put aside.
-pub(crate) fn dated(path: &Path, now: &jiff::Zoned) -> PathBuf {
-    let mut name = path.as_os_str().to_owned();
-    name.push(now.strftime(".%Y%m%dT%H%M%S").to_string());
-    name.into()
+pub(crate) fn dated(path: &Path, now: &jiff::ZonedDateTime) -> PathBuf {
+    path.with_added_extension(now.strftime("%Y%m%dT%H%M%S").to_string())
 }
 
 /// Reads a text in the same way as the node on this host.

@@ -50,7 +50,7 @@ fn summary(restored: &Restored, arguments: &Arguments) -> String {
     let about = &restored.about;
     let saved = i64::try_from(about.saved).ok().and_then(|seconds| jiff::Timestamp::from_second(seconds).ok());
     let saved = saved.map_or_else(String::new, |at| {
-        format!(", saved on {}", at.to_zoned(jiff::tz::TimeZone::system()).strftime("%F at %T"))
+        format!(", saved on {}", at.to_zoned_datetime(jiff::tz::TimeZone::system()).strftime("%F at %T"))
     });
     let mut out = format!(
         "Restored the state of {} in {}{saved} by {}.\n",

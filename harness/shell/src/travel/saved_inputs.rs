@@ -15,7 +15,7 @@ use harness_client::history::{
 use harness_node::journal::Severity;
 use harness_sim::scenario::{Event, describe};
 use jiff::tz::TimeZone;
-use jiff::{Timestamp, Zoned};
+use jiff::{Timestamp, ZonedDateTime};
 use policy_core::display::simulate::Injections;
 use std::path::Path;
 
@@ -36,7 +36,7 @@ impl Saved {
     pub(super) fn open(source: Option<&str>) -> Result<(Saved, usize), TravelError> {
         let (history, file) = match source {
             None => {
-                let from = Some(Zoned::now().timestamp().as_millisecond() - DAY);
+                let from = Some(ZonedDateTime::now().timestamp().as_millisecond() - DAY);
                 (gather(&NodeClient::at(None), Period { from, to: None }, &[])?, None)
             }
             Some(source) => read(source)?,
@@ -110,7 +110,7 @@ impl Run for Saved {
     fn time(&self, text: &str) -> Result<(i64, i64), TravelError> {
         // A time without a date is the last such one in the run.
         let last = self.moments.last().map_or(0, |moment| moment.time) + 1000;
-        let last = Timestamp::from_millisecond(last).unwrap_or_default().to_zoned(TimeZone::system());
+        let last = Timestamp::from_millisecond(last).unwrap_or_default().to_zoned_datetime(TimeZone::system());
         let from = parse_time(text, &last)?;
         let length = if text.matches(':').count() == 1 { 60_000 } else { 1000 };
         Ok((from, from + length - 1))

@@ -138,7 +138,7 @@ impl Cluster {
         for constraint in &cluster.constraints {
             let tops: Vec<usize> =
                 constraint.tops.iter().filter_map(|id| Some(m.resource(id.as_str())?.index())).collect();
-            tops.windows(2).for_each(|pair| _ = components.union(pair[0], pair[1]));
+            tops.array_windows().for_each(|&[a, b]| _ = components.union(a, b));
         }
         for r in configured(&m) {
             if m[r].is(ResourceFlags::FENCE_DEVICE) {

@@ -160,7 +160,7 @@ impl Runner<'_> {
         }
         let fencings = simulation.check.fencings.as_slice();
         let looping = fenced_in_loop(simulation);
-        if let Some([a, b]) = fencings.windows(2).find(|pair| pair[0].0 == pair[1].0 && pair[0].1 != pair[1].1) {
+        if let Some([a, b]) = fencings.array_windows().find(|[a, b]| a.0 == b.0 && a.1 != b.1) {
             run.add(Problem::MutualFencing, [&a.1, &b.1], view.mutual_fencing([&a.1, &b.1]));
         } else if !has_settled && !looping.is_empty() {
             run.add(Problem::FencingLoop, fencings.iter().map(|(_, node)| node), view.fencing_loop());

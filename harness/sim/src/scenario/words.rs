@@ -14,7 +14,7 @@ pub(super) struct Words<'a> {
 impl<'a> Words<'a> {
     pub(super) fn new(line: usize, text: &'a str) -> Self {
         let text = text.split('#').next().unwrap_or("").trim_end();
-        let words = text.split_whitespace().map(|word| (word.as_ptr().addr() - text.as_ptr().addr(), word)).collect();
+        let words = text.split_whitespace().filter_map(|word| Some((text.substr_range(word)?.start, word))).collect();
         Words { line, text, words, at: 0 }
     }
 

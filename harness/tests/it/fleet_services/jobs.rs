@@ -150,7 +150,7 @@ fn a_full_queue_refuses_jobs_and_empties_in_order() {
         for job in 0..9 {
             queue.send(&job).await.unwrap();
         }
-        assert!(matches!(queue.send(&9).await, Err(RequestError::Refused(Refusal::Limit { .. }))));
+        std::assert_matches!(queue.send(&9).await, Err(RequestError::Refused(Refusal::Limit { .. })));
         for job in 0..9 {
             let attempt = queue.next().await.unwrap();
             assert_eq!(attempt.job(), Ok(job));

@@ -128,10 +128,10 @@ fn bytes_of_other_types_are_errors() {
         let (deep, long) = ([&[1][..], &[0x81; 100_000]].concat(), [&[1, 0x9b][..], &[0x7f; 8]].concat());
         for bytes in [vec![], vec![1], vec![2, 0x80], vec![1, 0x80, 0], deep, long] {
             raw.put("key", bytes).await.done().unwrap();
-            assert!(matches!(typed.get("key").await, Err(CodecError::Decode { .. })));
+            std::assert_matches!(typed.get("key").await, Err(CodecError::Decode { .. }));
         }
         let unreadable = (0..300).fold(Tree(Vec::new()), |tree, _| Tree(vec![tree]));
-        assert!(matches!(typed.put("key", &unreadable).await, Err(RequestError::Codec(CodecError::Encode { .. }))));
+        std::assert_matches!(typed.put("key", &unreadable).await, Err(RequestError::Codec(CodecError::Encode { .. })));
 
         let log = fleet.state("log", Log::default()).await.unwrap();
         fleet.request(harness::fleet::Request::command("typed/log", "raw")).await.done().unwrap_err();

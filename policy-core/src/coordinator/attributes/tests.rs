@@ -132,10 +132,10 @@ fn dampening_waits_for_quiet() {
     assert_eq!(net.writes.len(), 0);
     net.pass(3);
     assert_eq!(net.writes.len(), 1);
-    assert!(matches!(
+    std::assert_matches!(
         net.managers[0].request(Request::UpdateDelay { name: "q".into(), delay_ms: 1 }),
         Err(AttributeError::Unknown(_))
-    ));
+    );
 }
 
 #[test]
@@ -188,7 +188,7 @@ fn expressions_set_all_that_match_and_refuse_nonsense() {
     }
     net.ask(1, matching("X[A|B]X", None));
     assert_eq!((net.value(0, "XAX", "n1"), net.value(0, "XBX", "n1")), (None, None));
-    assert!(matches!(net.managers[0].request(matching("(", None)), Err(AttributeError::Pattern { .. })));
+    std::assert_matches!(net.managers[0].request(matching("(", None)), Err(AttributeError::Pattern { .. }));
     let before = net.writes.len();
     net.ask(0, matching("nothing like this", Some("1")));
     assert_eq!(net.writes.len(), before);
@@ -448,5 +448,5 @@ fn a_late_erasure_of_a_rejoined_node_is_repaired() {
     net.writes.clear();
     net.managers[0].handle_written(net.now, call, true);
     net.settle();
-    assert!(matches!(&net.writes[..], [(_, writes)] if format!("{writes:?}").contains("score")), "{:?}", net.writes);
+    std::assert_matches!(&net.writes[..], [(_, writes)] if format!("{writes:?}").contains("score"), "{:?}", net.writes);
 }

@@ -35,7 +35,7 @@ fn apply_one(m: &mut Model, order: &Order) {
 /// The actions of a resource that an end names, oldest first.
 pub(crate) fn named(m: &Model, resource: ResourceIx, end: &End) -> Found {
     match (end.action, end.key) {
-        (Some(action), _) => Found::from_slice(&[action]),
+        (Some(action), _) => Found::from([action]),
         (None, Some(key)) => m.candidates(resource, key, None).iter().copied().filter(|&a| m[a].key == key).collect(),
         (None, None) => Found::new(),
     }

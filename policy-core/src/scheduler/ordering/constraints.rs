@@ -243,8 +243,8 @@ fn order_inside(m: &mut Model, set: &Set, constraint: Element, inherited: Strict
             }
         }
     } else if sequential {
-        for pair in set.resources.windows(2) {
-            order(m, (pair[0], set.task), (pair[1], set.task), forward);
+        for &[first, then] in set.resources.array_windows() {
+            order(m, (first, set.task), (then, set.task), forward);
         }
     }
     if symmetry == Symmetry::Symmetric
@@ -252,8 +252,8 @@ fn order_inside(m: &mut Model, set: &Set, constraint: Element, inherited: Strict
         && let Some(inverse) = inverse(set.task)
     {
         let back = kinds(strict, Symmetry::Inverse, inverse);
-        for pair in set.resources.windows(2) {
-            order(m, (pair[1], inverse), (pair[0], inverse), back);
+        for &[first, then] in set.resources.array_windows() {
+            order(m, (then, inverse), (first, inverse), back);
         }
     }
 }

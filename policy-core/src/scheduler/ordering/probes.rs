@@ -213,7 +213,7 @@ fn order_before_first(m: &mut Model, order: &Order) {
         return;
     }
     let thens = match (order.then.action, order.then.resource) {
-        (Some(a), _) => SmallVec::from_slice(&[a]),
+        (Some(a), _) => SmallVec::from([a]),
         (None, Some(r)) => named(m, r, &order.then),
         (None, None) => return,
     };

@@ -101,8 +101,8 @@ impl Safeguards {
         for task in [Task::Demote, Task::Stop] {
             let real = |r| actions(m, &[r], task).into_iter().filter(|&a| !m[a].pseudo());
             let ends = Vec::from_iter(members.iter().flat_map(|&(instance, _, r)| real(r).map(move |a| (instance, a))));
-            for pair in ends.windows(2).filter(|pair| pair[0].0 == pair[1].0) {
-                self.order(pair[1].1, pair[0].1);
+            for [earlier, later] in ends.array_windows().filter(|[a, b]| a.0 == b.0) {
+                self.order(later.1, earlier.1);
             }
         }
     }

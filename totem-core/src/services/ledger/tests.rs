@@ -150,12 +150,12 @@ fn a_batch_is_written_whole_or_not_at_all() {
     assert_eq!(table.ask(2, Request::write(Batch::new().if_version("a", version).put("a", "2").delete("b"))).1, done());
     assert_eq!(table.ledger.map.entries().len(), 1);
     let many = Batch::new().put("x", "").put("y", "").put("z", "");
-    assert!(matches!(table.ask(3, Request::write(many)).1, Verdict::Refused { refusal: Refusal::Limit { .. } }));
+    std::assert_matches!(table.ask(3, Request::write(many)).1, Verdict::Refused { refusal: Refusal::Limit { .. } });
     assert_eq!(table.ask(3, Request::write(Batch::new().put("a", vec![0; 18]))).1, done(), "the old value makes room");
-    assert!(matches!(
+    std::assert_matches!(
         table.ask(3, Request::write(Batch::new().put("b", vec![0; 2]))).1,
         Verdict::Refused { refusal: Refusal::Limit { .. } }
-    ));
+    );
 }
 
 /// A change that relies on a lock is refused once somebody else has it, however late it comes.

@@ -68,7 +68,7 @@ fn a_machine_that_is_rolled_back_gives_nothing_away_and_is_heard_again() {
             net.talk(4 * SECOND, time);
             assert!(net.heard(1, time, 2) > 25, "{snapshot}, {time}: {}", net.heard(1, time, 2));
             assert!(net.heard(2, time, 1) > 25, "{snapshot}, {time}: {}", net.heard(2, time, 1));
-            assert!(matches!(net.lapse(2), Some(Lapse::SetBack(_))), "{snapshot}, {time}");
+            std::assert_matches!(net.lapse(2), Some(Lapse::SetBack(_)), "{snapshot}, {time}");
         }
         let mut sealed: BTreeMap<&[u8], &Bytes> = BTreeMap::new();
         let old = net.last.iter().filter(|(.., datagram)| datagram[2] == 1);

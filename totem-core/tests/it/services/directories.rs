@@ -150,7 +150,7 @@ fn a_member_that_was_ready_once_does_not_trust_two_empty_ones() {
         }
         (0..3).for_each(|i| world.crash(i, i < 2));
         start(&mut world, 0..3);
-        assert!(matches!(world.checker.standings.last(), Some(Primary::Damaged { lost: 2, .. })), "seed {seed}");
+        std::assert_matches!(world.checker.standings.last(), Some(Primary::Damaged { lost: 2, .. }), "seed {seed}");
     }
 }
 

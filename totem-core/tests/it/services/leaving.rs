@@ -39,7 +39,7 @@ fn a_large_session_ends_in_parts_and_its_entries_first() {
         let mut world = with_session(durable, 12_000, 12_000);
         world.request(0, Request::leave());
         let seen = usage_until(&mut world, (1, 0));
-        assert!(seen.windows(2).all(|pair| pair[0].0 - pair[1].0 + pair[0].1 - pair[1].1 <= 10_000), "{seen:?}");
+        assert!(seen.array_windows().all(|[a, b]| a.0 - b.0 + a.1 - b.1 <= 10_000), "{seen:?}");
         assert!(seen.iter().all(|&(entries, locks)| entries == 1 || locks == 12_000), "{seen:?}");
     }
 }

@@ -256,7 +256,7 @@ fn a_lock_of_a_dead_holder_is_poisoned() {
     let third = world.request(2, Request::lock("one")).unwrap();
     until_held(&mut world, 2, third);
     let standing = world.services(2).unwrap().standing(world.clock(2), third);
-    assert!(matches!(standing, Standing::Held { poisoned: None, .. }), "{standing:?}");
+    std::assert_matches!(standing, Standing::Held { poisoned: None, .. });
 }
 
 /// A state of some size reaches a member that joins, while the others go on changing it.

@@ -190,7 +190,7 @@ fn damage_beyond_a_minority_stops_the_cluster_until_somebody_decides() {
         (0..nodes).for_each(|i| world.start(i));
         world.run(ms(8000));
         let standings = &world.checker.standings;
-        assert!(matches!(standings.last(), Some(Primary::Damaged { .. })), "seed {seed}: {standings:?}");
+        std::assert_matches!(standings.last(), Some(Primary::Damaged { .. }), "seed {seed}: {standings:?}");
         assert!(!standings.contains(&Primary::Yes) && !world.services(0).unwrap().has_state(), "seed {seed}");
         force(&mut world, 0);
         world.settle(ms(20_000));
@@ -307,7 +307,7 @@ fn replacements_of_a_lost_majority_wait_or_have_their_tokens_exceeded() {
         assert!(!existing && standing(&world, 2, survivor) == Standing::Lost);
         let again = world.request(2, Request::lock("one")).unwrap();
         until_held(&mut world, 2, again);
-        assert!(matches!(standing(&world, 2, again), Standing::Held { token, .. } if token > high));
+        std::assert_matches!(standing(&world, 2, again), Standing::Held { token, .. } if token > high);
     }
 }
 

@@ -1,7 +1,7 @@
 //! The [`Storage`] of a real node. Its undo record is `corosync.conf.rollback`.
 
 use super::files::File;
-use crate::os::files::{with_path, with_suffix};
+use crate::os::files::with_path;
 use harness_node::admin::{self, Storage};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ pub(super) struct FileStorage {
 impl FileStorage {
     pub(super) fn new(conf: &Path) -> FileStorage {
         let conf = std::path::absolute(conf).unwrap_or_else(|_| conf.to_owned());
-        FileStorage { record: with_suffix(&conf, ".rollback"), conf }
+        FileStorage { record: conf.with_added_extension("rollback"), conf }
     }
 
     fn read_undo_record(&self) -> io::Result<String> {
@@ -115,7 +115,8 @@ mod tests {
             let rollback = Rollback::of(&conf);
             assert_eq!(fs::metadata(&storage.record).unwrap().mode() & 0o077, 0);
             rollback.recover().unwrap();
-            let found = [&conf, &key, &with_suffix(&conf, ".failed")].map(|path| fs::read_to_string(path).unwrap());
+            let found =
+                [&conf, &key, &conf.with_added_extension("failed")].map(|path| fs::read_to_string(path).unwrap());
             assert_eq!(found, [expected, "old", "new"]);
             assert!(!rollback.is_pending());
         }

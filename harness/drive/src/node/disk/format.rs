@@ -237,11 +237,11 @@ mod tests {
         let (folder, mut disk) = directory();
         let before = names(folder.path());
         for step in confirmation("2") {
-            assert!(matches!(Disk::open(folder.path()), Err(DiskError::InUse(_))));
+            std::assert_matches!(Disk::open(folder.path()), Err(DiskError::InUse(_)));
             disk.carry_out(&step).unwrap();
         }
         assert_eq!(disk.format(), 2);
-        assert!(matches!(Disk::open(folder.path()), Err(DiskError::InUse(_))), "the lock is held all the time");
+        std::assert_matches!(Disk::open(folder.path()), Err(DiskError::InUse(_)), "the lock is held all the time");
         drop(disk);
         assert!(!opens_for_first_release(folder.path()));
         let disk = Disk::open(folder.path()).unwrap();
@@ -259,7 +259,7 @@ mod tests {
                 let (folder, mut disk) = directory();
                 confirmation("2")[..confirmed].iter().for_each(|step| disk.carry_out(step).unwrap());
                 steps[..done].iter().for_each(|step| step(Format(1), folder.path()).unwrap());
-                assert!(matches!(Disk::open(folder.path()), Err(DiskError::InUse(_))), "{confirmed} {done}");
+                std::assert_matches!(Disk::open(folder.path()), Err(DiskError::InUse(_)), "{confirmed} {done}");
                 drop(disk);
                 let lives: u32 = fs::read_to_string(folder.path().join("lives")).unwrap().trim().parse().unwrap();
                 let expected = if opens_for_first_release(folder.path()) { 1 } else { 2 };
@@ -295,7 +295,7 @@ mod tests {
         }
         fs::write(folder.path().join("lock/format"), "").unwrap();
         let error = Disk::open(folder.path()).unwrap_err();
-        assert!(matches!(error, DiskError::Unnumbered(_)), "{error}");
+        std::assert_matches!(error, DiskError::Unnumbered(_), "{error}");
     }
 
     #[test]
@@ -313,7 +313,7 @@ mod tests {
             assert_eq!(Format::of(folder.path()), Format(2));
             Format(2).change(folder.path(), 1).unwrap();
             assert_eq!((Format::of(folder.path()), names(folder.path())), (Format(1), before));
-            assert!(matches!(Disk::open(folder.path()), Err(DiskError::InUse(_))), "the lock is held all the time");
+            std::assert_matches!(Disk::open(folder.path()), Err(DiskError::InUse(_)), "the lock is held all the time");
             assert!(opens_for_first_release(folder.path()));
         }
     }

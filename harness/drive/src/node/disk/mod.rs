@@ -394,7 +394,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let place = folder.path().join("a/b");
         let first = Disk::open(&place).unwrap();
-        assert!(matches!(Disk::open(&place), Err(DiskError::InUse(_))));
+        std::assert_matches!(Disk::open(&place), Err(DiskError::InUse(_)));
         drop(first);
         assert!(Disk::open(&place).is_ok());
     }
@@ -432,7 +432,7 @@ mod tests {
         let mut disk = Disk::open(folder.path()).unwrap();
         for name in ["../x", "", ".", "a/b"] {
             let step = Persist::Write { name: name.to_owned(), content: String::new() };
-            assert!(matches!(disk.carry_out(&step), Err(DiskError::Name(_))), "{name}");
+            std::assert_matches!(disk.carry_out(&step), Err(DiskError::Name(_)), "{name}");
         }
         // What is not there need not be removed or linked, but cannot be synchronised.
         assert!(disk.carry_out(&Persist::Remove("none".into())).is_ok());

@@ -143,7 +143,7 @@ mod tests {
     fn an_untried_release_needs_permission() {
         let root = tempfile::tempdir().unwrap();
         let paths = left_by_pacemaker(root.path(), "3.19.0", "Dummy");
-        assert!(matches!(paths.take_over(Some("shop"), 2, false), Err(TakeoverError::Untried(_))));
+        std::assert_matches!(paths.take_over(Some("shop"), 2, false), Err(TakeoverError::Untried(_)));
         assert!(!paths.state.exists());
         assert!(paths.take_over(Some("shop"), 2, true).unwrap());
     }

@@ -68,7 +68,7 @@ fn frames_are_those_of_the_library() {
     assert!(bytes.len() < 1000 && decode(&bytes).unwrap().xml == Document::parse(&long).unwrap());
     assert!((0..bytes.len()).all(|length| decode(&bytes[..length]).is_err()));
     bytes[24..28].fill(0xff);
-    assert!(matches!(decode(&bytes), Err(Unreadable::TooLong { .. })));
+    std::assert_matches!(decode(&bytes), Err(Unreadable::TooLong { .. }));
 }
 
 #[test]
@@ -104,7 +104,7 @@ fn parts_must_belong_together_and_are_bounded() {
     assert_eq!(after_first(&part(2, 0x18_0000, 2, b"/>")), Err(Unreadable::Frame));
     let (mut framing, text) = (Framing::default(), vec![b' '; 1 << 20]);
     let endless = (0..33).try_for_each(|number| framing.decode(&part(2, 0x8_0000, number, &text)).map(drop));
-    assert!(matches!(endless, Err(Unreadable::TooLong { .. })));
+    std::assert_matches!(endless, Err(Unreadable::TooLong { .. }));
 }
 
 #[test]
@@ -172,5 +172,5 @@ fn only_a_ping_of_sbd_counts_and_only_after_its_answer() {
         session.outputs.pop_back().unwrap()
     };
     assert_eq!(last(sample("ping")), Output::SbdKnows(Phase::Running));
-    assert!(matches!(last(&sample("ping").replace("sbd:pcmk", "crm_mon")), Output::Event(_)));
+    std::assert_matches!(last(&sample("ping").replace("sbd:pcmk", "crm_mon")), Output::Event(_));
 }

@@ -144,6 +144,6 @@ mod tests {
         let mut bytes = frame(&[b'x'; PACKED_FROM]).encode().to_vec();
         assert!((0..bytes.len()).all(|length| Frame::decode(&bytes[..length]) == Err(Unreadable::Frame)));
         bytes[584..588].fill(0xff);
-        assert!(matches!(Frame::decode(&bytes), Err(Unreadable::TooLong { .. })));
+        std::assert_matches!(Frame::decode(&bytes), Err(Unreadable::TooLong { .. }));
     }
 }

@@ -66,7 +66,7 @@ impl RoundTrip {
         let texts: Vec<Vec<u8>> = frames.iter().map(|frame| Frame::decode(frame).unwrap().text.into()).collect();
         if let (Heard::Part(first), [text]) = (&decoded, &texts[..]) {
             let second = self.codec.decode(group, id, &framed(group, from, to, text), scene);
-            assert!(matches!(&second, Ok(Heard::Part(second)) if second == first), "{first:?} became {second:?}");
+            std::assert_matches!(&second, Ok(Heard::Part(second)) if second == first, "{first:?} became {second:?}");
         }
         texts.iter().map(|text| Document::parse_bytes(text, &Limits::file()).unwrap()).collect()
     }

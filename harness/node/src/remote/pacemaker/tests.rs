@@ -147,7 +147,7 @@ fn a_late_start_by_another_node_ends_the_connection() {
 #[test]
 fn a_request_without_a_user_disconnects_only_its_program() {
     let (mut client, _) = Client::connected(false);
-    assert!(matches!(client.daemon(sample("refresh")).others[..], [Output::Program(_, FromProgram::Request(_))]));
+    std::assert_matches!(client.daemon(sample("refresh")).others[..], [Output::Program(_, FromProgram::Request(_))]);
     let effects = client.daemon(&sample("refresh").replace("lrmd_ipc_user", "other"));
     assert_eq!(effects, Effects { commands: vec!["ipc_fwd".into()], ..Effects::default() });
 }
@@ -236,7 +236,7 @@ fn metadata_may_have_accents_and_line_breaks() {
     let metadata = "&lt;resource-agent\\n name=&quot;cafe&quot;&gt;&lt;shortdesc&gt;café &lt;</shortdesc>\n\
                     <parameters><parameter name=\"a\"/></parameters></resource-agent>";
     let effects = client.daemon(&sample("REASON").replace("|OUTPUT|", metadata).replace("rc=\"7\"", "rc=\"0\""));
-    assert!(matches!(effects.to_node[..], [FromRemote::Agent(_, Some(_))]), "{effects:?}");
+    std::assert_matches!(effects.to_node[..], [FromRemote::Agent(_, Some(_))]);
 }
 
 #[test]

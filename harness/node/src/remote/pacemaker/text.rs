@@ -79,7 +79,7 @@ fn begins_with_markup(text: &str) -> bool {
 
 /// Appends a value, and escapes what the daemon has not.
 fn escape(value: &str, out: &mut String) {
-    let value = &value[..(LONGEST_VALUE..value.len()).find(|at| value.is_char_boundary(*at)).unwrap_or(value.len())];
+    let value = &value[..value.ceil_char_boundary(LONGEST_VALUE)];
     let first_other = value.find(|c: char| !c.is_ascii()).unwrap_or(value.len());
     // Pacemaker 3.0 skips only the three bytes after an invalid one. Any other fault shows that 2.1 has skipped all.
     let follows_invalid = |at: usize| value[..at].chars().rev().take(3).any(|c| c == char::REPLACEMENT_CHARACTER);

@@ -116,6 +116,6 @@ mod tests {
     #[test]
     fn a_planned_start_is_pending() {
         let lines = pending(&migrated(7)).unwrap();
-        assert!(matches!(&lines[..], [line] if line.ends_with("vm_start_0\ton n2")), "{lines:?}");
+        std::assert_matches!(&lines[..], [line] if line.ends_with("vm_start_0\ton n2"));
     }
 }

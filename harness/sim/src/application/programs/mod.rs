@@ -534,7 +534,7 @@ mod tests {
             async move {
                 let map = fleet.map("starts");
                 let done = map.put(fleet.name(), "here").await;
-                assert!(matches!(done, Outcome::Done { .. }), "{done:?}");
+                std::assert_matches!(done, Outcome::Done { .. });
                 map.current().await.unwrap();
                 let seen = map.entries("").await.len();
                 ledger.lock().unwrap().push(format!("{} sees {seen}", fleet.name()));

@@ -66,7 +66,7 @@ impl<'c> End<'c> {
 fn neighbours<'c>(cib: &'c Document, list: XmlNode, what: Option<&str>) -> Vec<[End<'c>; 2]> {
     let members = cib.children(list).filter(|&it| matches!(cib.name(it), "primitive" | "resource_ref"));
     let ends: Vec<_> = members.map(|it| End::new(cib, cib.id(it), what)).collect();
-    ends.windows(2).filter_map(|pair| Some([pair[0]?, pair[1]?])).collect()
+    ends.array_windows().filter_map(|&[a, b]| Some([a?, b?])).collect()
 }
 
 /// The pairs of a constraint, the independent end first. `names` are the attributes for the ids and roles of the ends,

@@ -66,8 +66,9 @@ fn orderings(m: &Model) -> Graph<'_> {
     }
     for r in (0..m.resources.len()).map(ResourceIx::new) {
         graph.add(vertex(m, r, true), vertex(m, r, false));
-        for pair in m[r].children.windows(2).filter(|_| m[r].group().is_some_and(|group| group.ordered)) {
-            graph.add(vertex(m, pair[1], false), vertex(m, pair[0], false));
+        for &[first, then] in m[r].children.array_windows().filter(|_| m[r].group().is_some_and(|group| group.ordered))
+        {
+            graph.add(vertex(m, then, false), vertex(m, first, false));
         }
     }
     graph

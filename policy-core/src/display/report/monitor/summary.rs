@@ -125,7 +125,7 @@ pub(in crate::display::report) fn feature_set(m: &Model, node: crate::scheduler:
 fn has_mixed_versions(m: &Model) -> bool {
     let up = m.nodes_in_order().filter(|&n| !m[n].is_remote_type() && m[n].online() && m[n].is(NodeFlags::EXPECTED_UP));
     let sets: Vec<&str> = up.map(|n| feature_set(m, n)).collect();
-    sets.windows(2).any(|pair| pair[0] != pair[1])
+    sets.array_windows().any(|[a, b]| a != b)
 }
 
 /// There are two blanks after the colon, as in all Pacemaker releases.

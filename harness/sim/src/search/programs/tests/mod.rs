@@ -179,6 +179,6 @@ fn a_search_needs_programs_without_a_cluster() {
     let cluster = test(|_, _| async {}).configure("property stonith-enabled=false\n");
     for test in [cluster.clone().search(1), cluster.deploy(SECOND, 1), Simulation::builder(1).nodes(&["n1"]).search(1)]
     {
-        assert!(matches!(test.run(), Err(TestError::Build(BuildError::NeedsPrograms))));
+        std::assert_matches!(test.run(), Err(TestError::Build(BuildError::NeedsPrograms)));
     }
 }
