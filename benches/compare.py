@@ -16,7 +16,7 @@ from comparison.groups import GROUPS, VERSIONS, Group
 from comparison.machine import Failure
 from comparison.tables import Row, Samples, table
 
-BASELINE = "0.5.0"
+BASELINE = "0.6.0"
 
 
 def parse_options() -> argparse.Namespace:

@@ -29,7 +29,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # earlier releases are built from the history
+          fetch-depth: 0 # the last release is built from the history
       - uses: mamba-org/setup-micromamba@v2
       - run: rustup component add clippy rustfmt
       - run: git config --global --add safe.directory '*'
@@ -37,8 +37,8 @@ jobs:
         with:
           key: ${{ matrix.steps }}
           cache-on-failure: true
-      - uses: actions/cache@v4 # tools, and the program and API of the newest release
+      - uses: actions/cache@v4 # tools, and the programs of the last release
         with:
           path: ${{ env.METRONOME_CACHE }}
-          key: ${{ matrix.steps }}-${{ hashFiles('.ci/released', '.ci/promises', '.ci/tool', '.github/workflows/*') }}
+          key: ${{ matrix.steps }}-${{ hashFiles('.ci/released', '.ci/tool', '.github/workflows/*') }}
       - run: .ci/run ${{ matrix.steps }}

@@ -27,7 +27,7 @@ def today() -> Build:
 
 
 def released(release: str) -> Build:
-    source = Path(output(ROOT / ".ci/released", "source", release).strip())
+    source = Path(output(ROOT / ".ci/released", "source").strip())
     target = json.loads(output("cargo", "metadata", "--no-deps", "--format-version=1"))["target_directory"]
     # In the same target directory, its binary would replace today's.
     return Build(f"{release}, release build", _compile(source, f"--target-dir={target}/release-{release}"))

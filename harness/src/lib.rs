@@ -96,4 +96,6 @@ mod pages {
     mod embedding_a_node {}
     #[doc = include_str!("../../docs/fleet-operations.md")]
     mod fleet_operations {}
+    #[doc = include_str!("../../docs/libraries.md")]
+    mod libraries {}
 }
