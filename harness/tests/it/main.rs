@@ -59,6 +59,8 @@ mod short_pauses;
 mod sites;
 #[cfg(feature = "drive")]
 mod state_directory;
+#[cfg(feature = "drive")]
+mod stored_nodes;
 #[cfg(feature = "shell")]
 mod typed_commands;
 #[cfg(feature = "shell")]

@@ -1,6 +1,8 @@
 //! Typed states on real members: unusual values, divergence, reads that panic, and data of release 0.4.0.
 
+mod patches;
 mod shop;
+mod stored;
 
 use harness_fleet::{AsyncState, Bytes, Config, Context, Fleet, Retry, Snapshot, State, StateMachine, Trouble};
 use serde::{Deserialize, Serialize};

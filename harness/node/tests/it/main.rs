@@ -5,6 +5,7 @@ mod faults;
 mod members;
 mod requests;
 mod restarts;
+mod stored;
 mod under_turmoil;
 
 #[test]

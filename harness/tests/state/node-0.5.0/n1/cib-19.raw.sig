@@ -1,0 +1,1 @@
+6b3cced9d4d4824b0bf4dc3f5984067f
