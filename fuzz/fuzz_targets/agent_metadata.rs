@@ -10,8 +10,6 @@ use libfuzzer_sys::fuzz_target;
 fuzz_target!(|data: &[u8]| {
     let text = String::from_utf8_lossy(data);
     if let Ok(metadata) = Metadata::parse(&text) {
-        let _ = metadata.restart_parameters();
-        let _ = metadata.private_parameters();
         let _ = info::info(&AgentName::ocf("p", "A"), &metadata);
     }
     if let Ok(document) = Element::parse(&text) {

@@ -8,9 +8,6 @@ use crate::standard::{Call, ExecutionStatus, Exit, ExitStatus, RunId};
 use core::time::Duration;
 use std::fmt;
 
-/// How much longer than the longest timeout of its alerts a stopping executor waits.
-const STOP_GRACE: Duration = Duration::from_secs(5);
-
 /// An alert agent in flight.
 #[derive(Clone, Debug)]
 pub(super) struct Running {
@@ -53,10 +50,10 @@ impl fmt::Display for AlertReport {
 }
 
 impl Executor {
-    /// Starts an alert agent immediately; its result follows as [`Output::Alerted`]. Returns `false` during shutdown,
-    /// or if [`super::Options::alert_limit`] is reached.
+    /// Starts an alert agent immediately; its result follows as [`Output::Alerted`]. Returns `false` if
+    /// [`super::Options::alert_limit`] is reached.
     pub fn alert(&mut self, now: Duration, target: &AlertTarget, event: &AlertEvent, moment: Moment) -> bool {
-        if self.alerts_closed || self.alerts.len() >= self.options.alert_limit {
+        if self.alerts.len() >= self.options.alert_limit {
             return false;
         }
         self.alert_sequence += 1;
@@ -69,14 +66,6 @@ impl Executor {
         self.alerts.insert(run, Running { call: call.clone(), deadline, expired: false });
         self.outputs.push_back(Output::Spawn(call));
         true
-    }
-
-    /// Stops accepting alerts. Returns the deadline for those still running (their longest timeout plus five seconds),
-    /// or `None` if there are none.
-    pub fn close_alerts(&mut self, now: Duration) -> Option<Duration> {
-        self.alerts_closed = true;
-        let longest = self.alerts.values().map(|running| running.call.timeout_ms).max()?;
-        Some(now.saturating_add(Duration::from_millis(longest)).saturating_add(STOP_GRACE))
     }
 
     /// How many alert agents run.
@@ -164,17 +153,14 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_stops_waits_for_the_longest_and_takes_no_more() {
+    fn alerts_beyond_the_limit_are_refused_until_one_ends() {
         let mut executor = Executor::new(Options { alert_limit: 2, ..Options::default() });
-        let long = AlertTarget { timeout_ms: 60_000, ..AlertTarget::new("long", "/x") };
-        assert_eq!(Executor::new(Options::default()).close_alerts(Duration::ZERO), None);
-        assert!(executor.alert(Duration::ZERO, &AlertTarget::new("a", "/x"), &event(), MOMENT));
-        assert!(executor.alert(Duration::ZERO, &long, &event(), MOMENT));
-        assert!(!executor.alert(Duration::ZERO, &long, &event(), MOMENT), "the limit");
-        assert_eq!(executor.close_alerts(Duration::from_secs(1)), Some(Duration::from_secs(66)));
+        let alert =
+            |executor: &mut Executor| executor.alert(Duration::ZERO, &AlertTarget::new("a", "/x"), &event(), MOMENT);
+        assert_eq!([(); 3].map(|()| alert(&mut executor)), [true, true, false]);
         let run = spawned(&mut executor).run;
-        executor.handle_exit(Duration::from_secs(2), run, Exit::code(0));
-        assert!(!executor.alert(Duration::from_secs(2), &long, &event(), MOMENT), "it stops");
+        executor.handle_exit(Duration::ZERO, run, Exit::code(0));
         assert_eq!(executor.alerts_running(), 1);
+        assert!(alert(&mut executor));
     }
 }

@@ -1,6 +1,6 @@
 //! Fence resources: started, monitored and stopped through the fencer [RA-8.9].
 
-use super::queue::{OpKey, Stage, elapsed_ms};
+use super::queue::{OpKey, elapsed_ms};
 use super::{DeviceAction, DeviceCall, Executor, Output};
 use crate::standard::interval::rounded_seconds;
 use crate::standard::{Answer, ExecutionStatus, Exit, ExitStatus, Outcome};
@@ -13,11 +13,7 @@ pub(super) enum ProbeResult {
     NoDevice,
     /// Started.
     Active,
-    /// The fencer went away while it was started.
-    Lost,
 }
-
-const LOST: &str = "Lost connection to fencer";
 
 impl Executor {
     pub(super) fn launch_device(&mut self, now: Duration, key: OpKey) {
@@ -78,35 +74,6 @@ impl Executor {
         }
         self.finish(now, key, result);
     }
-
-    pub(super) fn fencer_lost(&mut self, now: Duration) {
-        for resource in self.resources.values_mut() {
-            if resource.probe == ProbeResult::Active {
-                resource.probe = ProbeResult::Lost;
-            }
-        }
-        let keys: Vec<OpKey> = self
-            .ops
-            .iter()
-            .filter(|(_, op)| op.is_device())
-            .filter(|(_, op)| op.is_recurring() || matches!(op.stage, Stage::Running { .. } | Stage::Pending))
-            .map(|(key, _)| *key)
-            .collect();
-        for key in keys {
-            if let Some(run) = self.run_of(key) {
-                self.forget_run(key, run);
-            }
-            let Some(op) = self.ops.get_mut(&key) else { continue };
-            let id = op.request.resource.clone();
-            if let Stage::Waiting { until } = op.stage {
-                self.timers.remove(&(until, super::timers::Timer::Repeat(key)));
-            }
-            if let Some(resource) = self.resources.get_mut(&id) {
-                resource.pending.retain(|k| *k != key);
-            }
-            self.finish(now, key, of(ExitStatus::GENERIC, ExecutionStatus::Error, Some(LOST.to_owned())));
-        }
-    }
 }
 
 fn of(rc: ExitStatus, status: ExecutionStatus, reason: Option<String>) -> Outcome {
@@ -120,7 +87,6 @@ fn probe_outcome(probe: ProbeResult) -> Outcome {
             of(ExitStatus::NOT_RUNNING, ExecutionStatus::Error, Some(reason))
         }
         ProbeResult::Active => of(ExitStatus::OK, ExecutionStatus::Done, None),
-        ProbeResult::Lost => of(ExitStatus::GENERIC, ExecutionStatus::Error, Some(LOST.to_owned())),
     }
 }
 

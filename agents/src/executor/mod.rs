@@ -111,7 +111,6 @@ pub struct Executor {
     blocked: VecDeque<OpKey>,
     alerts: BTreeMap<RunId, alert::Running>,
     alert_sequence: u64,
-    alerts_closed: bool,
     timers: BTreeSet<(Duration, Timer)>,
     outputs: VecDeque<Output>,
     tolerated: VecDeque<ToleratedTimeout>,
@@ -133,7 +132,6 @@ impl Executor {
             blocked: VecDeque::new(),
             alerts: BTreeMap::new(),
             alert_sequence: 0,
-            alerts_closed: false,
             timers: BTreeSet::new(),
             outputs: VecDeque::new(),
             tolerated: VecDeque::new(),
@@ -168,12 +166,6 @@ impl Executor {
         } else {
             self.alert_ended(run, exit);
         }
-    }
-
-    /// The fencer is gone: every started fence resource has lost it [RA-8.9].
-    pub fn handle_fencer_lost(&mut self, now: Duration) {
-        self.fencer_lost(now);
-        self.drain_blocked(now);
     }
 
     /// Handles all timers that are due.

@@ -340,11 +340,6 @@ fn fence_resources_by_the_recorded_sequence() {
     let call = drain(&mut e).devices.remove(0);
     e.handle_exit(ms(30), call.run, answer(0, ExecutionStatus::Done));
     drain(&mut e);
-    e.handle_fencer_lost(ms(40));
-    let report = drain(&mut e).reports.remove(0);
-    assert_eq!(result(&report), (1, ExecutionStatus::Error));
-    assert_eq!(report.reason.as_deref(), Some("Lost connection to fencer"));
-    assert_eq!(probe(&mut e), (1, ExecutionStatus::Error));
     e.request(ms(50), device("stop")).unwrap();
     let seen = drain(&mut e);
     assert_eq!(seen.reports[0].status, ExecutionStatus::Cancelled);

@@ -77,11 +77,7 @@ fn of_heartbeat(name: &str) -> &'static dyn Behaviour {
         "exportfs" => &storage::Export,
         "nfsserver" => &storage::NfsServer,
         "iSCSITarget" | "iSCSILogicalUnit" => &storage::Iscsi,
-        "apache" => &Server { missing: (7, 1, 0, 5), reason: "environment is invalid, resource considered stopped" },
-        "nginx" => {
-            &Server { missing: (7, 7, 0, 5), reason: "nginx binary not found! Please verify you've installed it" }
-        }
-        "ldirectord" => &Server { missing: (5, 5, 5, 5), reason: "ldirectord is not installed" },
+        "apache" | "nginx" | "ldirectord" => &Server,
         "VirtualDomain" => &server::Domain,
         "docker" | "podman" => &server::Container,
         "mysql" => &database::Mysql,

@@ -110,17 +110,6 @@ impl<'a> Context<'a> {
         self.state.shared.disks.entry(self.node.to_owned()).or_default()
     }
 
-    /// Whether the agent's software is missing on this node.
-    pub(super) fn is_missing(&self) -> bool {
-        let missing = &self.state.shared.missing_software;
-        missing.iter().any(|(node, agent)| node == self.node && *agent == self.call.agent.type_name)
-    }
-
-    /// What is measured on this node.
-    pub(super) fn measure(&self, what: &str, usual: i64) -> i64 {
-        self.state.shared.measures.get(&(self.node.to_owned(), what.to_owned())).copied().unwrap_or(usual)
-    }
-
     pub(super) fn has_file(&self, path: &str) -> bool {
         self.here().files.contains_key(path)
     }

@@ -55,10 +55,7 @@ fn replicate(context: &mut Context<'_>) {
 fn plain(context: &mut Context<'_>) -> Option<Exit> {
     let running = has(context, &process(context));
     match context.call.action.as_str() {
-        "meta-data" | "validate-all" if !context.is_missing() => Some(exit(0)),
-        "monitor" | "status" if context.is_missing() => Some(exit(7)),
-        "stop" if context.is_missing() => Some(exit(0)),
-        _ if context.is_missing() => Some(exit(5)),
+        "meta-data" | "validate-all" => Some(exit(0)),
         "monitor" | "status" if !running => Some(exit(7)),
         _ => None,
     }

@@ -11,7 +11,7 @@ fn target(context: &Context<'_>) -> Option<String> {
         return context.param("nodename").map(str::to_owned);
     }
     let outlet = context.param("plug").or_else(|| context.param("port")).or_else(|| context.param("nodename"));
-    outlet.map(|outlet| context.state.shared.behind(outlet.split(',').next().unwrap_or(outlet)))
+    outlet.map(|outlet| outlet.split(',').next().unwrap_or(outlet).to_owned())
 }
 
 /// The agent's meta-data, for the fencer that asks for it.
@@ -25,11 +25,10 @@ fn metadata(context: &Context<'_>) -> Exit {
     };
     let resets_only = matches!(name, "ssh" | "external/ssh" | "suicide" | "meatware" | "fence_legacy");
     let reboot = if fabric || name.ends_with("_no_reboot") { "" } else { "<action name=\"reboot\"/>" };
-    let list = if context.state.shared.listing_agents.contains(name) { "<action name=\"list\"/>" } else { "" };
     let off = if resets_only { "" } else { "<action name=\"off\"/>" };
     let port = if name == "fence_legacy" { "" } else { "<parameter name=\"plug\"/>" };
     let text = format!(
-        "<resource-agent name=\"{name}\"><parameters>{port}</parameters><actions>{off}{on}{reboot}{list}\
+        "<resource-agent name=\"{name}\"><parameters>{port}</parameters><actions>{off}{on}{reboot}\
          <action name=\"monitor\"/><action name=\"metadata\"/></actions></resource-agent>"
     );
     Exit::Exited { code: 0, stdout: text, stderr: String::new() }
@@ -68,9 +67,6 @@ impl Behaviour for Power {
         if action == "metadata" {
             return metadata(context);
         }
-        if context.state.shared.unreachable_devices.contains(&context.call.resource) {
-            return exit(1);
-        }
         let test = context.call.agent.type_name.starts_with("fence_dummy");
         if test && !self.simulated(context) {
             let stderr = format!("simulated {action} failure\n");
@@ -91,7 +87,7 @@ impl Behaviour for Power {
             ("list", _) => {
                 let hosts =
                     context.param("mock_dynamic_hosts").map(|h| h.split_whitespace().map(str::to_owned).collect());
-                let hosts: Vec<String> = hosts.unwrap_or_else(|| context.state.outlets());
+                let hosts: Vec<String> = hosts.unwrap_or_else(|| context.state.nodes.keys().cloned().collect());
                 let lines: String = hosts.iter().map(|outlet| format!("{outlet},\n")).collect();
                 return Exit::Exited { code: 0, stdout: lines, stderr: String::new() };
             }
@@ -220,7 +216,7 @@ impl Behaviour for Sbd {
 pub(super) enum Plugin {
     /// `null`: reports success and does nothing.
     Null,
-    /// `meatware`: waits for a human ([`super::World::confirm_down`]).
+    /// `meatware`: waits for a human, who never comes.
     Meatware,
     /// `ssh`: asks the target to reboot itself, and looks whether it did.
     Ssh,
@@ -233,7 +229,7 @@ impl Plugin {
         let reachable = context.state.is_up(node) && !context.state.is_cut(context.node, node);
         match self {
             Self::Null => exit(0),
-            Self::Meatware => exit(u8::from(!context.state.shared.confirmed.remove(node))),
+            Self::Meatware => exit(1),
             Self::Ssh if reachable => reset(context, node),
             Self::Ssh => {
                 let gone = !context.state.is_up(node) && context.flag("livedangerously", false);
@@ -251,11 +247,7 @@ impl Behaviour for Plugin {
         match self {
             Self::Ssh if reset => Duration::from_secs(4),
             // Without a manual confirmation, it runs until the timeout.
-            Self::Meatware
-                if reset && !target(context).is_some_and(|n| context.state.shared.confirmed.contains(&n)) =>
-            {
-                Duration::from_secs(3600)
-            }
+            Self::Meatware if reset => Duration::from_secs(3600),
             _ => usual_duration("monitor"),
         }
     }

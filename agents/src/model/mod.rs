@@ -320,71 +320,9 @@ impl World {
         self.state.set_link(now, a, b, connected);
     }
 
-    /// Connects an outlet of a power switch to a node. An outlet that is not wired feeds the node of the same name.
-    pub fn wire(&mut self, outlet: &str, node: &str) {
-        self.state.shared.wiring.insert(outlet.to_owned(), node.to_owned());
-    }
-
     /// Sets the cluster's value of a node attribute, for agents that read it.
     pub fn set_attribute(&mut self, node: &str, name: &str, value: Option<&str>) {
         self.state.set_attribute(node, name, value);
-    }
-
-    /// Sets whether `host` answers to `ping` agents; by default all hosts do.
-    pub fn set_host_answers(&mut self, host: &str, answers: bool) {
-        if answers {
-            self.state.shared.silent_hosts.remove(host);
-        } else {
-            self.state.shared.silent_hosts.insert(host.to_owned());
-        }
-    }
-
-    /// Sets whether an agent's software is installed on a node.
-    pub fn set_installed(&mut self, node: &str, agent_type: &str, installed: bool) {
-        let entry = (node.to_owned(), agent_type.to_owned());
-        if installed {
-            self.state.shared.missing_software.remove(&entry);
-        } else {
-            self.state.shared.missing_software.insert(entry);
-        }
-    }
-
-    /// Sets whether a disk can be found.
-    pub fn set_device_present(&mut self, device: &str, present: bool) {
-        if present {
-            self.state.shared.absent_devices.remove(device);
-        } else {
-            self.state.shared.absent_devices.insert(device.to_owned());
-        }
-    }
-
-    /// Sets whether a fence device's switch can be reached.
-    pub fn set_fence_device_reachable(&mut self, device: &str, reachable: bool) {
-        if reachable {
-            self.state.shared.unreachable_devices.remove(device);
-        } else {
-            self.state.shared.unreachable_devices.insert(device.to_owned());
-        }
-    }
-
-    /// Makes fence agents of this type able to list their targets.
-    pub fn let_list(&mut self, agent_type: &str) {
-        self.state.shared.listing_agents.insert(agent_type.to_owned());
-    }
-
-    /// Confirms as an administrator that a node is down, for `meatware`.
-    pub fn confirm_down(&mut self, node: &str) {
-        self.state.shared.confirmed.insert(node.to_owned());
-    }
-
-    /// Sets what health and system agents measure on a node: `cpu-idle`, `io-wait`, `drive-temperature`, `disk-free`.
-    pub fn set_measure(&mut self, node: &str, what: &str, value: i64) {
-        self.state.shared.measures.insert((node.to_owned(), what.to_owned()), value);
-    }
-
-    /// Sets the path of a replicated device's block device, besides `/dev/drbd/by-res/RESOURCE`.
-    pub fn map_device(&mut self, device: &str, resource: &str) {
-        self.state.shared.drbd.map_device(device, resource);
     }
 
     /// Crashes a service: the next monitor finds it stopped. `false` if it was not active there.
@@ -429,19 +367,9 @@ impl World {
         self.state.conflicts()
     }
 
-    /// The nodes that hold an address.
-    pub fn owners_of_address(&self, ip: &str) -> Vec<&str> {
-        self.state.owners_of_address(ip)
-    }
-
     /// Whether a node may write to a shared disk. Fencing by reservation takes away this right, but not the node's
     /// power.
     pub fn may_write(&self, node: &str, disk: &str) -> bool {
         self.state.shared.keys.get(disk).is_none_or(|keys| keys.contains(node))
-    }
-
-    /// Whether a node's outlet is on.
-    pub fn is_powered(&self, node: &str) -> bool {
-        self.state.shared.powered(node)
     }
 }

@@ -72,8 +72,7 @@ fn hosts<'a>(context: &Context<'a>) -> impl Iterator<Item = &'a str> {
 }
 
 fn answering(context: &Context<'_>) -> usize {
-    let cut = has(context, "isolated");
-    hosts(context).filter(|host| !cut && !context.state.shared.silent_hosts.contains(*host)).count()
+    if has(context, "isolated") { 0 } else { hosts(context).count() }
 }
 
 pub(super) fn ping_name(context: &Context<'_>) -> String {
@@ -121,7 +120,7 @@ pub(super) fn ifspeed(context: &mut Context<'_>) -> Exit {
 /// Facts about the node, the same for all simulated ones.
 pub(super) fn sysinfo(context: &mut Context<'_>) -> Exit {
     let delay = dampen(context, "delay", "0s");
-    let free = context.measure("disk-free", 10);
+    let free = 10;
     for (name, value) in [
         ("arch", "x86_64".to_owned()),
         ("os", "Linux-6.1".to_owned()),
@@ -154,7 +153,7 @@ fn health(context: &mut Context<'_>, name: &str, colour: &str) -> Exit {
 /// Idle processors.
 pub(super) fn health_cpu(context: &mut Context<'_>) -> Exit {
     let Some((red, yellow)) = limits(context, 10, 50) else { return exit(6) };
-    let idle = context.measure("cpu-idle", 90);
+    let idle = 90;
     health(
         context,
         "#health-cpu",
@@ -171,7 +170,7 @@ pub(super) fn health_cpu(context: &mut Context<'_>) -> Exit {
 /// Time lost in waiting for disks.
 pub(super) fn health_iowait(context: &mut Context<'_>) -> Exit {
     let Some((red, yellow)) = limits(context, 15, 10) else { return exit(6) };
-    let wait = context.measure("io-wait", 1);
+    let wait = 1;
     health(
         context,
         "#health-iowait",
@@ -192,7 +191,7 @@ pub(super) fn smart_name(_: &Context<'_>) -> String {
 /// The health that drives report; here, their temperature.
 pub(super) fn health_smart(context: &mut Context<'_>) -> Exit {
     let (lower, upper) = (context.number("temp_lower_limit", 0), context.number("temp_upper_limit", 60));
-    let (near, hot) = (context.number("temp_warning", 5), context.measure("drive-temperature", 35));
+    let (near, hot) = (context.number("temp_warning", 5), 35);
     let colour = if !(lower..=upper).contains(&hot) {
         "red"
     } else if hot < lower + near || hot > upper - near {

@@ -36,27 +36,20 @@ pub(super) struct Replicas {
     connected: BTreeMap<String, BTreeSet<(String, String)>>,
     pub(super) split: BTreeSet<String>,
     pub(super) two_primaries: BTreeSet<String>,
-    devices: BTreeMap<String, String>,
     next_generation: u64,
 }
 
 impl Replicas {
-    /// Names the resource behind a device's path.
-    pub(super) fn map_device(&mut self, device: &str, resource: &str) {
-        self.devices.insert(device.to_owned(), resource.to_owned());
+    fn resource_of(device: &str) -> Option<&str> {
+        device.strip_prefix("/dev/drbd/by-res/").and_then(|rest| rest.split('/').next())
     }
 
-    fn resource_of<'a>(&'a self, device: &'a str) -> Option<&'a str> {
-        let by_name = device.strip_prefix("/dev/drbd/by-res/").and_then(|rest| rest.split('/').next());
-        by_name.or_else(|| self.devices.get(device).map(String::as_str))
-    }
-
-    pub(super) fn is_device(&self, device: &str) -> bool {
-        self.resource_of(device).is_some()
+    pub(super) fn is_device(device: &str) -> bool {
+        Self::resource_of(device).is_some()
     }
 
     pub(super) fn is_primary(&self, device: &str, node: &str) -> bool {
-        let side = self.resource_of(device).and_then(|r| self.sides.get(r)?.get(node));
+        let side = Self::resource_of(device).and_then(|r| self.sides.get(r)?.get(node));
         side.is_some_and(|side| side.up && side.primary)
     }
 

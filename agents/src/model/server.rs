@@ -8,12 +8,8 @@ use super::state::Role;
 use crate::standard::Exit;
 use core::time::Duration;
 
-/// A server of one process. Its software can be missing on a node ([`super::World::set_installed`]).
-pub(super) struct Server {
-    /// Software missing: probe, recurring monitor, stop, and all else.
-    pub(super) missing: (u8, u8, u8, u8),
-    pub(super) reason: &'static str,
-}
+/// A server of one process.
+pub(super) struct Server;
 
 impl Server {
     fn object(context: &Context<'_>) -> String {
@@ -31,16 +27,6 @@ impl Behaviour for Server {
         let action = context.call.action.as_str();
         if action == "meta-data" {
             return exit(0);
-        }
-        if context.is_missing() {
-            let (probe, monitor, stop, other) = self.missing;
-            let code = match action {
-                "monitor" | "status" if context.call.is_probe() => probe,
-                "monitor" | "status" => monitor,
-                "stop" => stop,
-                _ => other,
-            };
-            return if matches!(code, 0 | 7) { exit(code) } else { because(code, self.reason) };
         }
         let object = Self::object(context);
         let running = has(context, &object);
@@ -140,16 +126,6 @@ impl Behaviour for Container {
 
     fn act(&self, context: &mut Context<'_>) -> Exit {
         let action = context.call.action.as_str();
-        let docker = context.call.agent.type_name == "docker";
-        if context.is_missing() && action != "meta-data" {
-            return exit(match (docker, action) {
-                (true, "start") => 5,
-                (true, _) => 1,
-                (false, "start" | "validate-all") => 5,
-                (false, "stop") => 0,
-                (false, _) => 1,
-            });
-        }
         if context.param("image").is_none() && matches!(action, "start" | "validate-all") {
             return exit(6);
         }

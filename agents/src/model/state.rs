@@ -98,28 +98,15 @@ pub(super) struct Shared {
     pub(super) has_ideal_agents: bool,
     /// Who sent the last gratuitous ARP for an address.
     pub(super) arp: BTreeMap<String, String>,
-    /// Outlet to node.
-    pub(super) wiring: BTreeMap<String, String>,
     /// Nodes whose outlet is off.
     pub(super) powered_off: BTreeSet<String>,
     /// Pairs of nodes that cannot reach each other, the smaller name first.
     pub(super) cut: BTreeSet<(String, String)>,
-    /// Hosts that do not answer to `ping`.
-    pub(super) silent_hosts: BTreeSet<String>,
     /// Files on disks: they outlive a boot. By node.
     pub(super) disks: BTreeMap<String, BTreeMap<String, String>>,
     pub(super) drbd: super::replicas::Replicas,
-    pub(super) absent_devices: BTreeSet<String>,
     /// System id of a volume group.
     pub(super) volume_owner: BTreeMap<String, String>,
-    /// Node and agent type.
-    pub(super) missing_software: BTreeSet<(String, String)>,
-    pub(super) measures: BTreeMap<(String, String), i64>,
-    /// Fence devices whose switch cannot be reached.
-    pub(super) unreachable_devices: BTreeSet<String>,
-    pub(super) listing_agents: BTreeSet<String>,
-    /// Nodes that a human confirmed to be down.
-    pub(super) confirmed: BTreeSet<String>,
     /// Nodes that crashed, but could still report it.
     pub(super) crashed: BTreeSet<String>,
     /// Messages on the shared disk of `fence_sbd`.
@@ -132,11 +119,6 @@ pub(super) struct Shared {
 impl Shared {
     pub(super) fn powered(&self, node: &str) -> bool {
         !self.powered_off.contains(node)
-    }
-
-    /// The node behind an outlet.
-    pub(super) fn behind(&self, outlet: &str) -> String {
-        self.wiring.get(outlet).cloned().unwrap_or_else(|| outlet.to_owned())
     }
 }
 
@@ -183,14 +165,6 @@ impl State {
 
     pub(super) fn settle_replicas(&mut self, now: Duration) {
         self.shared.drbd.settle(now, &self.shared.cut);
-    }
-
-    /// What a power switch lists: wired outlets, else the nodes.
-    pub(super) fn outlets(&self) -> Vec<String> {
-        if self.shared.wiring.is_empty() {
-            return self.nodes.keys().cloned().collect();
-        }
-        self.shared.wiring.keys().cloned().collect()
     }
 
     pub(super) fn set_link(&mut self, now: Duration, a: &str, b: &str, connected: bool) {
@@ -258,11 +232,6 @@ impl State {
         self.nodes.iter().filter(|(_, node)| !node.down).flat_map(|(name, node)| {
             node.instances.iter().map(move |(resource, (role, _))| Instance { node: name, resource, role: *role })
         })
-    }
-
-    pub(super) fn owners_of_address(&self, ip: &str) -> Vec<&str> {
-        let holds = |node: &Node| node.addresses.keys().any(|a| a.split('/').next() == Some(ip));
-        self.nodes.iter().filter(|(_, node)| !node.down && holds(node)).map(|(name, _)| name.as_str()).collect()
     }
 
     pub(super) fn conflicts(&self) -> Vec<Conflict> {

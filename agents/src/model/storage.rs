@@ -3,29 +3,10 @@
 use super::behaviour::Behaviour;
 use super::context::{Context, because, exit};
 use super::heartbeat::{has, put, simple, started, take};
+use super::replicas::Replicas;
 use super::state::{Mount, Role};
 use crate::standard::Exit;
 
-/// Types that have no block device of their own.
-const NO_BLOCK: [&str; 17] = [
-    "nfs",
-    "nfs4",
-    "efs",
-    "smbfs",
-    "cifs",
-    "none",
-    "glusterfs",
-    "ceph",
-    "tmpfs",
-    "overlay",
-    "overlayfs",
-    "rozofs",
-    "zfs",
-    "cvfs",
-    "lustre",
-    "bind",
-    "aznfs",
-];
 /// Types that several nodes may mount at once.
 const CLUSTER_AWARE: [&str; 14] = [
     "nfs",
@@ -71,11 +52,8 @@ impl Filesystem {
             return because(6, format!("DANGER! {fstype} on {device} is NOT cluster-aware!"));
         }
         // A replicated device can be opened only where it is Primary; the first mount shows this.
-        if context.state.shared.drbd.is_device(device) && !context.state.shared.drbd.is_primary(device, context.node) {
+        if Replicas::is_device(device) && !context.state.shared.drbd.is_primary(device, context.node) {
             return because(1, format!("Couldn't mount device [{device}] as {directory}"));
-        }
-        if context.state.shared.absent_devices.contains(device) && !NO_BLOCK.contains(&fstype) {
-            return because(5, format!("Couldn't find device [{device}]. Expected /dev/??? to exist"));
         }
         context.here_mut().mounts.insert(directory.to_owned(), Mount { device: device.to_owned(), shared });
         exit(0)

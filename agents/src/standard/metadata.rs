@@ -144,48 +144,6 @@ impl Metadata {
     pub fn is_migratable(&self) -> bool {
         self.has_action("migrate_to") && self.has_action("migrate_from")
     }
-
-    /// Whether it follows API 1.1 and lists `reload-agent`, so that reloadable parameters can be changed without a
-    /// restart [RA-3.2].
-    pub fn supports_reload_agent(&self) -> bool {
-        self.is_api_1_1() && self.has_action("reload-agent")
-    }
-
-    /// Whether it follows an older API and lists `reload`.
-    pub fn supports_legacy_reload(&self) -> bool {
-        !self.is_api_1_1() && self.actions.iter().any(|a| a.name.eq_ignore_ascii_case("reload"))
-    }
-
-    fn is_api_1_1(&self) -> bool {
-        let mut parts = self.api_version.as_deref().unwrap_or("0").split('.').map(|p| p.parse().unwrap_or(0_u32));
-        (parts.next().unwrap_or(0), parts.next().unwrap_or(0)) >= (1, 1)
-    }
-
-    /// The parameters whose change needs a restart, in document order; `None` if the agent cannot reload at all.
-    pub fn restart_parameters(&self) -> Option<Vec<&str>> {
-        let names = |needs: &dyn Fn(&Parameter) -> bool| {
-            Some(self.parameters.iter().filter(|p| needs(p)).map(|p| p.name.as_str()).collect())
-        };
-        if self.supports_reload_agent() {
-            names(&|p| !p.reloadable)
-        } else if self.supports_legacy_reload() {
-            names(&|p| p.unique)
-        } else {
-            None
-        }
-    }
-
-    /// The parameters whose values are secrets, in document order: those marked; if none is, `password`, `passwd` and
-    /// `user`.
-    pub fn private_parameters(&self) -> Vec<&str> {
-        let marked: Vec<&str> =
-            self.parameters.iter().filter(|p| p.private == Some(true)).map(|p| p.name.as_str()).collect();
-        if !marked.is_empty() {
-            return marked;
-        }
-        let known = |p: &&Parameter| matches!(p.name.as_str(), "password" | "passwd" | "user");
-        self.parameters.iter().filter(known).map(|p| p.name.as_str()).collect()
-    }
 }
 
 fn parameter(e: &Element) -> Parameter {
@@ -246,18 +204,9 @@ mod tests {
         assert_eq!(m.parameter("b").unwrap().replaced_with, ["a"]);
         assert_eq!(m.parameter("b").unwrap().default.as_deref(), Some(""));
         assert_eq!(m.parameter("passwd").unwrap().default, None);
-        assert_eq!(m.restart_parameters(), Some(vec!["a", "passwd"]));
-        assert_eq!(m.private_parameters(), ["passwd"]);
         assert_eq!(m.action("start").unwrap().milliseconds("timeout"), Some(20_000));
         assert_eq!(m.action("reload-agent").unwrap().milliseconds("timeout"), Some(500));
         assert!(m.action("on").unwrap().is_automatic() && !m.action("on").unwrap().is_on_target());
-    }
-
-    #[test]
-    fn an_old_api_makes_reload_agent_useless() {
-        let m = Metadata::parse(&AGENT.replace("1.1", "1.0")).unwrap();
-        assert!(!m.supports_reload_agent() && !m.supports_legacy_reload());
-        assert_eq!(m.restart_parameters(), None);
     }
 
     #[test]

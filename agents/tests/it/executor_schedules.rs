@@ -34,7 +34,6 @@ enum Step {
     Next,
     /// Time passes.
     Pass(u64),
-    FencerLost,
     /// An alert agent with this timeout, in seconds.
     Alert(u64),
 }
@@ -59,7 +58,6 @@ fn step() -> impl Strategy<Value = Step> {
         8 => (any::<usize>(), any::<u8>()).prop_map(|(n, how)| Step::End(n, how)),
         5 => Just(Step::Next),
         2 => (0..900_u64).prop_map(Step::Pass),
-        1 => Just(Step::FencerLost),
         1 => (0..3_u64).prop_map(Step::Alert),
     ]
 }
@@ -207,9 +205,6 @@ impl Checker {
                 let event = AlertEvent::Node { node: "n".to_owned(), id: 1, member: true };
                 let moment = Moment { epoch_s: 0, micros: 0, utc_offset_s: 0 };
                 self.alerts[0] += usize::from(self.executor.alert(self.now, &target, &event, moment));
-            }
-            Step::FencerLost => {
-                self.executor.handle_fencer_lost(self.now);
             }
         }
         self.drain();
