@@ -40,7 +40,6 @@
 #[path = "../behaviour/rustdoc.rs"]
 pub mod behaviour;
 
-mod compat;
 pub mod executor;
 pub mod fencer;
 mod host;

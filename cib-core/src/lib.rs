@@ -41,7 +41,6 @@ pub mod behaviour;
 
 pub mod acl;
 pub mod cib;
-mod compat;
 pub mod crmsh;
 pub mod encoding;
 pub mod options;

@@ -81,8 +81,6 @@ pub use harness_sim::Simulation;
 
 #[cfg(feature = "shell")]
 #[doc(hidden)]
-#[cfg_attr(not(test), deprecated(since = "0.3.0", note = "the inside of the program `metronome`: run that instead"))]
-#[allow(deprecated, reason = "its parts use each other")]
 pub mod shell;
 
 /// Examples of the pages compile.

@@ -5,7 +5,6 @@
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-#[allow(deprecated, reason = "the shell is only there for this program")]
 fn main() -> std::process::ExitCode {
     harness_tool::end_when_output_is_lost();
     match harness::shell::arguments(std::env::args_os()) {

@@ -32,14 +32,12 @@
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs, unreachable_pub)]
-#![allow(deprecated, reason = "the passes of the scheduler are deprecated only for other crates")]
 
 #[cfg(all(doc, not(doctest)))]
 #[path = "../behaviour/rustdoc.rs"]
 pub mod behaviour;
 
 mod cluster;
-mod compat;
 pub mod coordinator;
 pub mod display;
 mod plan;
@@ -48,28 +46,5 @@ pub mod scheduler;
 pub use cluster::{Cluster, ClusterError, INFINITY, Time, decode_name, encode_name};
 pub use plan::{Change, Circle, Difference, Place, Plan, Problem, Shift, Step};
 pub use scheduler::{
-    Error, Options, PlanContext, PrepareError, Schedule, TransitionPlan, plan_transition, prepare, prepare_for,
-    schedule,
+    Error, Options, PlanContext, PrepareError, Schedule, TransitionPlan, plan_transition, prepare, schedule,
 };
-
-/// Keeps the module names of the first release.
-macro_rules! moved {
-    ($($note:literal $parent:ident { $($old:ident),* $(,)? })*) => {$($(
-        #[doc(hidden)]
-        #[deprecated(since = "0.2.0", note = $note)]
-        pub mod $old {
-            pub use crate::$parent::$old::*;
-        }
-    )*)*};
-}
-
-moved! {
-    "moved into `policy_core::scheduler`"
-    scheduler { actions, collectives, config, graph, model, ordering, placement, status }
-
-    "moved into `policy_core::coordinator`"
-    coordinator { attributes, controller, transition }
-
-    "moved into `policy_core::display`"
-    display { report, simulate }
-}

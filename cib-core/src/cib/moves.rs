@@ -3,8 +3,6 @@
 
 use core::fmt;
 
-#[allow(deprecated, reason = "the released path")]
-pub use crate::compat::node_to_leave;
 use crate::rules::DateTime;
 use crate::xml::{Document, XmlNode};
 

@@ -288,7 +288,7 @@ mod tests {
         track(&mut doc, &request).unwrap();
         let names: Vec<&str> = doc.attrs(doc.root()).map(|(name, _)| name).skip(5).collect();
         assert_eq!(names, ["cib-last-written", "update-origin", "update-client", "have-quorum", "dc-uuid"]);
-        assert_eq!(crate::patch::digest::versioned(&doc), digest, "older releases append it, and must agree");
+        assert_eq!(crate::patch::digest::versioned(&doc), digest, "the digest does not depend on where it stands");
     }
 
     #[test]

@@ -101,16 +101,12 @@ pub struct CallOptions(u32);
 impl CallOptions {
     /// No option.
     pub const NONE: CallOptions = CallOptions(0);
-    /// More output.
-    pub const VERBOSE: CallOptions = CallOptions(1);
     /// The section is an XPath.
     pub const XPATH: CallOptions = CallOptions(2);
     /// All matches, not only the first.
     pub const MULTIPLE: CallOptions = CallOptions(4);
     /// What does not exist may be created.
     pub const MAY_CREATE: CallOptions = CallOptions(8);
-    /// No reply is wanted.
-    pub const NO_REPLY: CallOptions = CallOptions(16);
     /// Elements without their children.
     pub const NO_CHILDREN: CallOptions = CallOptions(32);
     /// Paths instead of elements.
@@ -125,10 +121,8 @@ impl CallOptions {
     pub const SYNC: CallOptions = CallOptions(4096);
     /// Do not record the user and time of the change.
     pub const NO_TRACKING: CallOptions = CallOptions(8192);
-    /// No notification.
-    pub const NO_NOTIFICATION: CallOptions = CallOptions(65536);
     /// A query of the whole document may leave out probes that found a resource stopped. The result shows the same
-    /// state of the cluster, but is no input for a plan. Pacemaker has no such option, and older releases ignore it.
+    /// state of the cluster, but is no input for a plan. Pacemaker has no such option.
     pub const BRIEF: CallOptions = CallOptions(1 << 30);
 
     /// Both sets together.

@@ -92,12 +92,6 @@ impl<'a> Context<'a> {
         Context { node_attributes: Some(attributes), ..self }
     }
 
-    /// This context with a kind of resource.
-    #[must_use]
-    pub fn with_resource(self, resource: ResourceKind<'a>) -> Context<'a> {
-        Context { resource, ..self }
-    }
-
     /// This context with an operation.
     #[must_use]
     pub fn with_operation(self, name: &'a str, interval_ms: u32) -> Context<'a> {

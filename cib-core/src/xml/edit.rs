@@ -200,14 +200,6 @@ impl Document {
         self.append_content(parent, Kind::Text, &storable(text))
     }
 
-    /// Replaces everything below the element `n` by a text.
-    pub fn set_text(&mut self, n: XmlNode, text: &str) {
-        self.clear(n);
-        if !text.is_empty() {
-            self.append_text(n, text);
-        }
-    }
-
     /// Appends a text as CDATA, which is written without escapes. If the text contains the end mark of a CDATA section,
     /// it is split into two.
     pub fn append_cdata(&mut self, parent: XmlNode, text: &str) {

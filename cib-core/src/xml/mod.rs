@@ -52,8 +52,6 @@ pub use walk::{Attributes, Children, Descendants, Nodes};
 pub use write::{Style, escape_attribute};
 pub use xpath::{Found, XPath, XPathError};
 
-#[allow(deprecated, reason = "the released path")]
-pub use crate::compat::NodeIx;
 #[doc(hidden)]
 pub use names::{is_name_char, is_name_start, sanitize_id};
 

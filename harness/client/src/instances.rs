@@ -1,7 +1,5 @@
 //! The state of the primitives that a command on resources concerns, so that it can check its effect.
 
-#![allow(deprecated, reason = "this reads the scheduler's model before any decision")]
-
 use crate::clock::local_now;
 use cib_core::crmsh::Configuration;
 use cib_core::xml::Document;

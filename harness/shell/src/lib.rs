@@ -12,7 +12,6 @@ pub mod bench;
 pub mod cib_tools;
 pub mod cluster;
 mod command_line;
-mod compat;
 pub mod conformance;
 mod daemons;
 mod difference;

@@ -4,44 +4,32 @@
 //!
 //! | Pass | Question | Module |
 //! | --- | --- | --- |
-//! | 1 | what is configured? | `config` |
-//! | 2 | what has happened so far? | `status` |
-//! | 3 | where should everything be? | `placement` |
-//! | 4 | which actions lead there? | `actions` |
+//! | 1 | what is configured? | [`config`] |
+//! | 2 | what has happened so far? | [`status`] |
+//! | 3 | where should everything be? | [`placement`] |
+//! | 4 | which actions lead there? | [`actions`] |
 //! | 5 | in which order? | `ordering`, `collectives` |
 //! | 6 | how is it written down, to be carried out? | [`graph`] |
 //!
 //! They share one [`model`] of the cluster. Their result is Pacemaker's plan. [`plan_transition`] checks and corrects
 //! it for execution.
 
-#[doc(hidden)]
-#[deprecated(since = "0.3.0", note = "a pass of the scheduler: use `Cluster`, `schedule` or `Model`")]
 pub mod actions;
 #[doc(hidden)]
 pub mod choices;
-#[doc(hidden)]
-#[deprecated(since = "0.3.0", note = "a pass of the scheduler: use `Cluster`, `schedule` or `Model`")]
-pub mod collectives;
-#[doc(hidden)]
-#[deprecated(since = "0.3.0", note = "a pass of the scheduler: use `Cluster`, `schedule` or `Model`")]
+pub(crate) mod collectives;
 pub mod config;
 mod expiry;
 pub mod fencing;
 pub mod graph;
 pub mod model;
-#[doc(hidden)]
-#[deprecated(since = "0.3.0", note = "a pass of the scheduler: use `Cluster`, `schedule` or `Model`")]
-pub mod ordering;
-#[doc(hidden)]
-#[deprecated(since = "0.3.0", note = "a pass of the scheduler: use `Cluster`, `schedule` or `Model`")]
+pub(crate) mod ordering;
 pub mod placement;
 pub(crate) mod planned;
 pub(crate) mod planner;
 mod prepare;
 mod schedule;
 pub(crate) mod sources;
-#[doc(hidden)]
-#[deprecated(since = "0.3.0", note = "a pass of the scheduler: use `Cluster`, `schedule` or `Model`")]
 pub mod status;
 mod strict;
 mod survivors;
@@ -49,7 +37,5 @@ mod survivors;
 #[doc(hidden)]
 pub use planner::reprobes::Reprobes;
 pub use planner::{PlanContext, TransitionPlan, plan_transition};
-pub use planner::{Safeguards, reconnect_guests};
-pub use prepare::{PrepareError, ScheduleRequest, exclude_newcomers, prepare, prepare_for};
+pub use prepare::{PrepareError, ScheduleRequest, prepare};
 pub use schedule::{Error, Options, Schedule, schedule};
-pub use strict::require_fencing;

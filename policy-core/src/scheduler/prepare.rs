@@ -105,22 +105,12 @@ impl ScheduleRequest {
     }
 }
 
-/// Like [`ScheduleRequest::prepare`], and sets the option `strict-planning`, with which [`schedule`](crate::schedule)
-/// makes some of the corrections of [`plan_transition`](crate::plan_transition). That function does not need it.
-///
-/// # Errors
-/// See [`PrepareError`].
-pub fn prepare_for(mut stored: Document, request: &ScheduleRequest, now: i64) -> Result<Document, PrepareError> {
-    super::strict::enable(&mut stored);
-    request.prepare(stored, now)
-}
-
 /// Keeps a partition without quorum from moving resources to nodes that have joined it since it lost quorum, as
 /// `no-quorum-policy=freeze` and `demote` would allow. The partition with quorum may take such a node to be down, and
 /// recover the resources without fencing it. So `newcomers` are put in standby in the prepared document. Those on which
-/// resources count as active are marked instead, and [`Safeguards`](super::Safeguards) let no other resource that
+/// resources count as active are marked instead, and the safeguards let no other resource that
 /// requires fencing move to them.
-pub fn exclude_newcomers(prepared: &mut Document, newcomers: &[u32], options: &Options) {
+pub(super) fn exclude_newcomers(prepared: &mut Document, newcomers: &[u32], options: &Options) {
     if newcomers.is_empty() {
         return;
     }

@@ -1,10 +1,9 @@
 //! Strict planning: the state by which the passes of the scheduler decide differently from Pacemaker's.
 //!
-//! [`plan_transition`](crate::plan_transition) sets it. A part of it can also be set by options in the CIB, which
-//! [`prepare_for`](crate::prepare_for), [`require_fencing`] and [`Model::revised_input`] write.
+//! [`plan_transition`](crate::plan_transition) sets it. A part of it can also be set by options in the CIB, which the
+//! scheduler inputs that release 0.5.0 has saved contain.
 
 use super::actions::{can_be_fenced, launcher, mark_for_fencing};
-use super::graph::CompactGraph;
 use super::model::{Document, EntryIx, Model, NodeFlags, NodeIx, NodeKind, ResourceIx, Symbol, Task};
 use super::placement::pins::Placements;
 use super::planner::{Dependency, Level, Revision, Revisions};
@@ -84,57 +83,19 @@ impl Strict {
     }
 }
 
-pub(super) fn enable(input: &mut Document) {
-    set_option(input, ENABLED, "true");
-}
-
-fn set_option(input: &mut Document, name: &str, value: &str) {
-    if let Some(options) = input.path(input.root(), &["configuration", "crm_config"]) {
-        pairs::put(input, options, "cluster_property_set", "cib-bootstrap-options", name, value);
-    }
-}
-
-/// Has the scheduler fence these nodes if they are offline, although the status shows them as cleanly down ([OW-8]).
-pub fn require_fencing(input: &mut Document, nodes: &[String]) {
-    if !nodes.is_empty() {
-        set_option(input, FENCING, &nodes.join(" "));
-    }
-}
-
-/// See [`exclude_newcomers`](super::exclude_newcomers).
+/// Records the newcomers to which nothing may move.
 pub(super) fn mark_newcomers(input: &mut Document, ids: &[String]) {
-    if !ids.is_empty() {
-        set_option(input, NEWCOMERS, &ids.join(" "));
+    if let Some(options) = input.path(input.root(), &["configuration", "crm_config"]).filter(|_| !ids.is_empty()) {
+        pairs::put(input, options, "cluster_property_set", "cib-bootstrap-options", NEWCOMERS, &ids.join(" "));
     }
 }
 
-/// See [`require_fencing`].
+/// Fences the required nodes if they are offline, although the status shows them as cleanly down ([OW-8]).
 pub(super) fn fence_required(m: &mut Model) {
     for name in std::mem::take(&mut m.strict.fencing) {
         if let Some(node) = m.node(&name).filter(|&n| m.options.fencing_enabled && !m[n].online() && !m[n].unclean()) {
             m.strict.fenced_hosts.remove(&node);
             mark_for_fencing(m, node, "it may still run resources", false);
-        }
-    }
-}
-
-fn ban_prefix(resource: &str) -> String {
-    format!("{ENABLED}-ban-{resource}-")
-}
-
-/// Whether an earlier revision has banned the resource from the node.
-fn is_banned(input: &Document, resource: &str, node: &str) -> bool {
-    let constraints = input.path(input.root(), &["configuration", "constraints"]).into_iter();
-    let mut bans = constraints.flat_map(|all| input.children(all)).filter(|&it| input.attr(it, "node") == Some(node));
-    bans.any(|it| input.id(it).is_some_and(|id| id.starts_with(&ban_prefix(resource))))
-}
-
-fn ban(input: &mut Document, resource: &str, node: &str) {
-    if let Some(constraints) = input.path(input.root(), &["configuration", "constraints"]) {
-        let location = input.append(constraints, "rsc_location");
-        let id = format!("{}{}", ban_prefix(resource), input.children(constraints).count());
-        for (name, value) in [("id", id.as_str()), ("rsc", resource), ("node", node), ("score", "-INFINITY")] {
-            input.set_attr(location, name, value);
         }
     }
 }
@@ -182,33 +143,4 @@ pub(super) fn read_revisions(m: &mut Model) {
     let restarted = named(&m.strict.without_migration).map(Revision::WithoutMigration);
     let idle = named(&m.strict.not_starting).map(|r| Revision::SpareDependents(r, Level::Active));
     m.strict.revisions.extend(restarted.chain(idle).map(|revision| (revision, String::new())));
-}
-
-impl Model {
-    /// The input from which to plan again, if the graph that was decided from `input` could never finish, would be
-    /// needed again each time, or would break a mandatory colocation. A revision only adds to the earlier ones.
-    ///
-    /// New programs should call [`plan_transition`](crate::plan_transition), which also makes the revisions that a
-    /// document cannot express.
-    #[must_use]
-    pub fn revised_input(&self, input: &Document, graph: &CompactGraph) -> Option<Document> {
-        let mut revised = None;
-        let (mut restarted, mut idle) = (self.strict.without_migration.clone(), self.strict.not_starting.clone());
-        for revision in self.next_revisions(graph).into_keys() {
-            let (option, ids, r) = match revision {
-                Revision::WithoutMigration(r) => (WITHOUT_MIGRATION, &mut restarted, r),
-                Revision::SpareDependents(r, Level::Active) => (NOT_STARTING, &mut idle, r),
-                Revision::Ban(r, Level::Active, node) if !is_banned(input, self.id(r), self.node_name(node)) => {
-                    ban(revised.get_or_insert_with(|| input.clone()), self.id(r), self.node_name(node));
-                    continue;
-                }
-                _ => continue,
-            };
-            if ids.insert(self.id(r).to_owned()) {
-                let value = Vec::from_iter(ids.iter().map(String::as_str)).join(" ");
-                set_option(revised.get_or_insert_with(|| input.clone()), option, &value);
-            }
-        }
-        revised
-    }
 }

@@ -3,7 +3,7 @@
 use cib_core::xml::Document;
 use policy_core::display::report::{self, Report};
 use policy_core::display::simulate;
-use policy_core::{Options, schedule};
+use policy_core::{Options, PlanContext, plan_transition, schedule};
 
 /// A cluster of two nodes with these options, resources and constraints; `b` is lost if asked for.
 fn cluster(options: &str, resources: &str, constraints: &str, status_a: &str, status_b: &str, lost: bool) -> Document {
@@ -52,6 +52,21 @@ fn summary(cib: &Document) -> String {
 fn a_new_resource_is_started() {
     let cib = cluster(NO_FENCING, &dummy("vip"), "", "", "", false);
     assert_eq!(summary(&cib), "Transition Summary:\n  * Start      vip     (     a )\n");
+}
+
+/// Release 0.5.0 saved its inputs with this option. The status does not show that the node has to be fenced.
+#[test]
+fn a_saved_input_keeps_the_fencing_that_its_options_require() {
+    let fences = |options| {
+        let text = cluster(options, FENCER, "", "", "", true).write();
+        let cib =
+            Document::parse(&text.replace(r#"join="member" expected="member""#, r#"join="member" expected="down""#))
+                .unwrap();
+        let plan = plan_transition(&cib, &PlanContext::default(), &Options::at(1_700_000_000)).unwrap();
+        plan.graph.steps.iter().any(|step| step.action.meta("stonith_action").is_some())
+    };
+    assert!(!fences(""));
+    assert!(fences(r#"<nvpair id="o1" name="strict-planning-fencing" value="b"/>"#));
 }
 
 #[test]

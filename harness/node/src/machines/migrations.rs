@@ -58,7 +58,6 @@ impl Machines {
         let mut m = cx.read_model()?;
         let resource = m.resource(name).or_else(|| m.resource(&*format!("{name}:0")))?;
         let source = m.node(migrate_from.meta("migrate_source")?);
-        #[allow(deprecated, reason = "this reads the scheduler's model before any decision")]
         let configured = policy_core::scheduler::config::parameters(&mut m, resource, source);
         if configured.iter().all(|(name, value)| entry.definition.has_parameter(m.text(name), m.text(value))) {
             self.get(remote)?.inventory.insert(name, Entry { definition, ..entry });

@@ -1,7 +1,5 @@
 //! Attributes of nodes, promotion scores, options of the cluster: `crm_attribute` [TD-7], and its short forms [TR-13].
 
-#![allow(deprecated, reason = "these tools show what single passes of the scheduler find")]
-
 pub(crate) mod crm_attribute;
 pub(crate) mod option_list;
 mod places;

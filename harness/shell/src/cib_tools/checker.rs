@@ -51,7 +51,6 @@ impl Findings {
 
 /// Whether a message is about something outdated that still works, such as an old name.
 pub fn is_deprecation(message: &Message) -> bool {
-    // `Message` is released and exhaustive, so it has no field for this.
     message.text.contains("is deprecated and will be removed in a future release")
 }
 

@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use crate::command_line::Opt;
-pub use crate::compat::{OptionSpec, Takes};
 use crate::failure::Failure;
 use crate::output::{Form, Output};
 use crate::page::is_page;

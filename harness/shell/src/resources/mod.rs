@@ -3,8 +3,6 @@
 //!
 //! Decisions are made by functions on a document. The tools around them read and write it, ask the user, and print.
 
-#![allow(deprecated, reason = "these tools show what single passes of the scheduler find")]
-
 pub(crate) mod cibsecret;
 mod codes;
 pub(crate) mod crm_error;

@@ -2,7 +2,6 @@
 
 use crate::cib_tools::tool;
 use crate::command_line::{Group, Opt, Tool, UsageError, flag, read, valued};
-pub use crate::compat::parse;
 use policy_core::display::simulate::Injections;
 
 /// The command line of `crm_simulate`.
@@ -215,8 +214,8 @@ impl Arguments {
 mod tests {
     use super::*;
 
-    fn parsed(args: &[&str]) -> Result<Arguments, String> {
-        parse(&args.iter().map(|a| (*a).to_owned()).collect::<Vec<_>>())
+    fn parsed(args: &[&str]) -> Result<Arguments, UsageError> {
+        try_parse(&args.iter().map(|a| (*a).to_owned()).collect::<Vec<_>>())
     }
 
     #[test]

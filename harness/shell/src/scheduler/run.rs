@@ -157,14 +157,8 @@ pub(super) fn run_parsed(
     session.run().0
 }
 
-/// Runs with a CIB that was [loaded](load). `report` has the messages of loading.
-#[must_use]
-pub fn run_on(arguments: &Arguments, cib: Document, report: Report, clock: i64, utc_offset: i32) -> Outcome {
-    session(arguments, cib, report, clock, utc_offset).run().0
-}
-
-/// Like [`run_on`], for two sets of arguments that only differ in what they show. The second, quiet one gets its scores
-/// and graphs from the schedule of the first.
+/// Runs with a CIB that was [loaded](load), for two sets of arguments that only differ in what they show. `report` has
+/// the messages of loading. The second, quiet run gets its scores and graphs from the schedule of the first.
 #[must_use]
 pub fn run_pair(
     (shown, quiet): (&Arguments, &Arguments),

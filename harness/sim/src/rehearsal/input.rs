@@ -156,7 +156,6 @@ pub(super) fn read_model(cib: &Document, date: i64) -> Result<Model, RehearsalEr
     if size(&m) > MAX_SIZE {
         return Err(RehearsalError::TooLarge);
     }
-    #[allow(deprecated, reason = "this reads the scheduler's model before any decision")]
     policy_core::scheduler::config::constraints::unpack(&mut m);
     Ok(m)
 }

@@ -15,7 +15,7 @@ impl Controller {
     ///
     /// For each [`Output::Schedule`](super::Output::Schedule), the driver must then pass
     /// [`unfinished_actions`](Self::unfinished_actions) to
-    /// [`Safeguards::withhold`](crate::scheduler::Safeguards::withhold), and apply the safeguards to the graph.
+    /// the planner, as [`PlanContext::unfinished`](crate::PlanContext::unfinished).
     pub fn allow_concurrent_transitions(&mut self, may: bool) {
         // The release of a joining node is known only after its join has aborted the transition.
         if may && self.current_transition().is_some_and(Transition::is_active) {

@@ -28,7 +28,7 @@ pub use explain::explain;
 pub use failures::counts_line;
 pub use monitor::{Fencing, FencingDisplay, FencingState, Wording, latest_fencing, sort_fencing};
 pub use monitor::{Monitor, Summary, UnknownSection, monitor, monitor_of};
-pub use names::{execution_status_text, readable_interval, result_text};
+pub use names::{execution_status_text, result_text};
 pub use one_line::one_line;
 pub use picture::svg;
 pub use resources::{agent, displayed_id};

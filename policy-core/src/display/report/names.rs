@@ -3,7 +3,7 @@
 use super::Display;
 use crate::scheduler::model::{Model, NodeIx};
 
-pub use crate::scheduler::actions::readable_interval;
+pub(super) use crate::scheduler::actions::readable_interval;
 
 /// The name of a node; with its id if details are shown, and for a guest with its host [SM-12.4].
 pub(super) fn node_label(m: &Model, n: NodeIx, display: Display) -> String {

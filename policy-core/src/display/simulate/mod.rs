@@ -12,7 +12,6 @@ mod key;
 mod record;
 mod state;
 
-pub use crate::compat::inject;
 pub(crate) use declare::Condition;
 pub use execute::{Failure, execute, execute_compact};
 pub use inject::{InjectError, Injections, try_inject};

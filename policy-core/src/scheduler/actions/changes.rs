@@ -13,7 +13,7 @@ use crate::scheduler::status::digest::{self, Match};
 use crate::scheduler::status::{active_range, fail_count, primitive_of_replica};
 
 /// Checks the history of every usable node against the configuration `[AC-6.1]`.
-pub fn changes(m: &mut Model) {
+pub(crate) fn changes(m: &mut Model) {
     for node in m.nodes_in_order() {
         if !m[node].is(NodeFlags::MAINTENANCE) && !m[node].available() {
             continue;
@@ -153,7 +153,7 @@ fn check_and_clear(m: &mut Model, r: ResourceIx, node: NodeIx, entry: EntryIx) {
 }
 
 /// Checks that had to wait for the assignment of a bundle's container, newest first `[AC-6.6]` `[ST-16.8]`.
-pub fn deferred_changes(m: &mut Model) {
+pub(crate) fn deferred_changes(m: &mut Model) {
     let deferred = core::mem::take(&mut m.deferred);
     for check in deferred.into_iter().rev() {
         let DeferredCheck { resource, node, entry, active } = check;
@@ -234,7 +234,7 @@ fn reload(m: &mut Model, r: ResourceIx, node: NodeIx) {
 }
 
 /// Clears fail counts of removed resources `[AC-7.2]`.
-pub fn removed_failcounts(m: &mut Model) {
+pub(crate) fn removed_failcounts(m: &mut Model) {
     if !m.options.stop_removed_resources {
         return;
     }

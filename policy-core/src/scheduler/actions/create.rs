@@ -9,7 +9,7 @@ use crate::scheduler::model::{
 use smallvec::SmallVec;
 
 /// Every action of the resource with the key, oldest first; with a node, those on it `[AC-1.6]` "exact".
-pub fn find_exact(
+pub(crate) fn find_exact(
     m: &Model,
     r: ResourceIx,
     key: ActionKey,
@@ -20,7 +20,7 @@ pub fn find_exact(
 
 /// Every action of the resource with the key, oldest first. If a node is given, only those on it and those without a
 /// node, which it is then assigned to `[AC-1.6]` "loose".
-pub fn find_loose(m: &mut Model, r: ResourceIx, key: ActionKey, node: Option<NodeIx>) -> Vec<ActionIx> {
+pub(crate) fn find_loose(m: &mut Model, r: ResourceIx, key: ActionKey, node: Option<NodeIx>) -> Vec<ActionIx> {
     loose(m, r, key, node).into_vec()
 }
 
@@ -44,13 +44,13 @@ fn takes(m: &mut Model, a: ActionIx, node: Option<NodeIx>) -> bool {
 
 /// The newest action of the resource with the task, on the node if one is given `[AC-1.6]` "first".
 #[must_use]
-pub fn first(m: &Model, r: ResourceIx, task: Task, node: Option<NodeIx>) -> Option<ActionIx> {
+pub(crate) fn first(m: &Model, r: ResourceIx, task: Task, node: Option<NodeIx>) -> Option<ActionIx> {
     m[r].actions.iter().rev().copied().find(|&a| m[a].task == task && (node.is_none() || m[a].node == node))
 }
 
 /// The newest action of the resource with the key, on the node if one is given `[AC-1.6]` "first".
 #[must_use]
-pub fn first_by_key(m: &Model, r: ResourceIx, key: ActionKey, node: Option<NodeIx>) -> Option<ActionIx> {
+pub(crate) fn first_by_key(m: &Model, r: ResourceIx, key: ActionKey, node: Option<NodeIx>) -> Option<ActionIx> {
     m.candidates(r, key, node).iter().rev().copied().find(|&a| m[a].key == key && (node.is_none() || m[a].node == node))
 }
 
@@ -58,7 +58,7 @@ pub fn first_by_key(m: &Model, r: ResourceIx, key: ActionKey, node: Option<NodeI
 ///
 /// Requesting an existing required action as optional does not change it. Each request checks again whether the action
 /// can run.
-pub fn create(
+pub(crate) fn create(
     m: &mut Model,
     r: ResourceIx,
     key: ActionKey,
@@ -73,7 +73,7 @@ pub fn create(
 }
 
 /// [`create`] for a task with interval 0.
-pub fn create_op(m: &mut Model, r: ResourceIx, task: Task, node: Option<NodeIx>, optional: bool) -> ActionIx {
+pub(crate) fn create_op(m: &mut Model, r: ResourceIx, task: Task, node: Option<NodeIx>, optional: bool) -> ActionIx {
     create(m, r, ActionKey::of(task), task, node, optional)
 }
 
@@ -184,7 +184,7 @@ fn effective_policy(m: &mut Model, r: ResourceIx) -> QuorumPolicy {
 }
 
 /// A pseudo-action of a resource under its own key, without node `[AC-1.7]`.
-pub fn create_pseudo(
+pub(crate) fn create_pseudo(
     m: &mut Model,
     r: ResourceIx,
     key: ActionKey,
@@ -200,7 +200,7 @@ pub fn create_pseudo(
 }
 
 /// A pseudo-action without resource, found by its name alone; a new one is optional `[AC-1.7]`. Also whether it is new.
-pub fn singleton(m: &mut Model, name: &str) -> (ActionIx, bool) {
+pub(crate) fn singleton(m: &mut Model, name: &str) -> (ActionIx, bool) {
     let name = m.symbols.intern(name);
     let (a, new) = by_name(m, name, Task::Other(name));
     if new {
@@ -218,13 +218,13 @@ pub(super) fn by_name(m: &mut Model, name: Symbol, task: Task) -> (ActionIx, boo
 }
 
 /// Sets a meta value of an action.
-pub fn set_meta(m: &mut Model, a: ActionIx, name: &str, value: &str) {
+pub(crate) fn set_meta(m: &mut Model, a: ActionIx, name: &str, value: &str) {
     let (name, value) = (m.symbols.intern(name), m.symbols.intern(value));
     m[a].meta.set(name, value);
 }
 
 /// Sets a reason if there is none yet `[AC-1.8]`.
-pub fn reason_softly(m: &mut Model, a: ActionIx, reason: &str) {
+pub(crate) fn reason_softly(m: &mut Model, a: ActionIx, reason: &str) {
     if m[a].reason.is_none() {
         m[a].reason = Some(reason.into());
     }

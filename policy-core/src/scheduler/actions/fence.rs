@@ -10,19 +10,19 @@ use crate::scheduler::model::{
 
 /// The properties of a requested fencing action.
 #[derive(Clone, Copy, Default, Debug)]
-pub struct Fencing<'a> {
+pub(crate) struct Fencing<'a> {
     /// `on`, `off` or `reboot`; the option `fencing-action` if none.
-    pub operation: Option<Symbol>,
+    pub(crate) operation: Option<Symbol>,
     /// Whether the action is required.
-    pub required: bool,
+    pub(crate) required: bool,
     /// The reason, unless the action already has one.
-    pub reason: Option<&'a str>,
+    pub(crate) reason: Option<&'a str>,
     /// Whether to apply the option `priority-fencing-delay`.
-    pub priority_delay: bool,
+    pub(crate) priority_delay: bool,
 }
 
 /// Marks a node for fencing. For a guest or remote node, its launcher or connection is recovered instead `[AC-13.1]`.
-pub fn mark_for_fencing(m: &mut Model, node: NodeIx, reason: &str, priority_delay: bool) {
+pub(crate) fn mark_for_fencing(m: &mut Model, node: NodeIx, reason: &str, priority_delay: bool) {
     if m[node].is_guest() {
         recover_guest(m, node, reason);
     } else if m.is_dangling_guest(node) {
@@ -84,13 +84,13 @@ fn mark_remote(m: &mut Model, node: NodeIx, reason: &str) {
 
 /// The resource that starts a guest node.
 #[must_use]
-pub fn launcher(m: &Model, node: NodeIx) -> Option<ResourceIx> {
+pub(crate) fn launcher(m: &Model, node: NodeIx) -> Option<ResourceIx> {
     m[m[node].connection?].launcher
 }
 
 /// Whether there is a way to fence the node now `[AC-13.3]`.
 #[must_use]
-pub fn can_be_fenced(m: &Model, node: NodeIx) -> bool {
+pub(crate) fn can_be_fenced(m: &Model, node: NodeIx) -> bool {
     can_be_fenced_within(m, node, NESTING)
 }
 
@@ -122,7 +122,7 @@ fn may_be_active_elsewhere(m: &Model, node: NodeIx) -> bool {
 }
 
 /// Creates or reuses the fencing action of a node `[AC-13.4]`.
-pub fn fence(m: &mut Model, node: NodeIx, fencing: Fencing<'_>) -> ActionIx {
+pub(crate) fn fence(m: &mut Model, node: NodeIx, fencing: Fencing<'_>) -> ActionIx {
     let operation = fencing.operation.unwrap_or(m.options.fencing_action);
     let key = format!("stonith-{}-{}", m.node_name(node), m.text(operation));
     let key = m.symbols.intern(&key);
@@ -176,7 +176,7 @@ fn priority_delay(m: &Model, node: NodeIx) -> i64 {
 }
 
 /// Requests that a fail count be cleared `[AC-7.1]`; `from_history` while an entry of the history is being read.
-pub fn clear_failcount(m: &mut Model, r: ResourceIx, node: NodeIx, from_history: bool) -> ActionIx {
+pub(crate) fn clear_failcount(m: &mut Model, r: ResourceIx, node: NodeIx, from_history: bool) -> ActionIx {
     let a = create_op(m, r, Task::ClearFailcount, Some(node), false);
     let (name, value) = (sym::OP_NO_WAIT, sym::TRUE);
     m[a].meta.set(name, value);

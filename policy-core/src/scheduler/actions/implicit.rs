@@ -11,14 +11,14 @@ use crate::scheduler::ordering::order;
 use crate::scheduler::placement::colocations;
 
 /// Implicit constraints of all resources, in resource order `[AC-10.6]` `[CL-10]`.
-pub fn implicit(m: &mut Model) {
+pub(crate) fn implicit(m: &mut Model) {
     for r in m.top.clone() {
         implicit_of(m, r);
     }
 }
 
 /// Implicit constraints of a resource and all below it.
-pub fn implicit_of(m: &mut Model, r: ResourceIx) {
+pub(crate) fn implicit_of(m: &mut Model, r: ResourceIx) {
     if m[r].is_primitive() { primitive(m, r) } else { collectives::implicit(m, r) }
 }
 

@@ -15,27 +15,25 @@ mod unfence;
 
 use crate::scheduler::model::Model;
 
-pub use changes::{changes, deferred_changes, removed_failcounts};
-pub use create::{
-    create, create_op, create_pseudo, find_exact, find_loose, first, first_by_key, reason_softly, set_meta, singleton,
+pub(crate) use changes::{changes, deferred_changes, removed_failcounts};
+pub(crate) use create::{
+    create, create_op, create_pseudo, find_exact, find_loose, first, first_by_key, set_meta, singleton,
 };
-pub use fence::{Fencing, can_be_fenced, clear_failcount, fence, launcher, mark_for_fencing};
+pub(crate) use fence::{can_be_fenced, clear_failcount, launcher, mark_for_fencing};
 pub(crate) use implicit::load_stopped_key;
-pub use implicit::{implicit, implicit_of};
-pub use operation::{
-    OnFail, failure_response, find as find_op, find_enabled as find_enabled_op, meta as op_meta,
-    parameters as op_parameters, readable_interval,
-};
+pub(crate) use implicit::{implicit, implicit_of};
+pub(crate) use operation::{OnFail, failure_response, readable_interval};
+pub use operation::{find as find_op, meta as op_meta};
 pub(crate) use probe::{histories, is_discoverable, is_probed_at_once, may_be_active};
-pub use probe::{probe, probes};
-pub use remote::remote_orderings;
-pub use shutdown::fencing_and_shutdown;
-pub use transition::{of, resources};
+pub(crate) use probe::{probe, probes};
+pub(crate) use remote::remote_orderings;
+pub(crate) use shutdown::fencing_and_shutdown;
+pub(crate) use transition::{of, resources};
 pub(crate) use unfence::find_guests_without_key;
-pub use unfence::is_unfenced;
+pub(crate) use unfence::is_unfenced;
 
 /// The pseudo-action that makes nodes record the maintenance state of remote nodes [AC-16.4].
-pub fn record_maintenance(m: &mut Model) {
+pub(crate) fn record_maintenance(m: &mut Model) {
     if !crate::scheduler::graph::maintenance(m).is_empty() {
         let (a, _) = singleton(m, "maintenance_nodes");
         m[a].task = crate::scheduler::model::Task::MaintenanceNodes;

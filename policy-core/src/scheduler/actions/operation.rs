@@ -11,7 +11,7 @@ const DEFAULT_TIMEOUT: &str = "20000";
 
 /// An interval for people [SM-13.3].
 #[must_use]
-pub fn readable_interval(ms: u32) -> String {
+pub(crate) fn readable_interval(ms: u32) -> String {
     if ms == 0 {
         return "0s".to_owned();
     }
@@ -34,7 +34,7 @@ pub fn readable_interval(ms: u32) -> String {
 
 /// The response to a failed operation, in order of severity `[AC-3.6]` `[ST-10.8]`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
-pub enum OnFail {
+pub(crate) enum OnFail {
     /// Treat it as a success.
     Ignore,
     /// Demote.
@@ -66,7 +66,7 @@ pub fn find(m: &Model, r: ResourceIx, task: Task, interval_ms: u32) -> Option<Op
 
 /// The first enabled `<op>` with this name and interval `[AC-3.1]`.
 #[must_use]
-pub fn find_enabled(m: &Model, r: ResourceIx, task: Task, interval_ms: u32) -> Option<OpIx> {
+pub(crate) fn find_enabled(m: &Model, r: ResourceIx, task: Task, interval_ms: u32) -> Option<OpIx> {
     find_where(m, r, task, interval_ms, |op| op.enabled)
 }
 
@@ -85,7 +85,7 @@ fn find_where(m: &Model, r: ResourceIx, task: Task, interval_ms: u32, counts: im
 
 /// The instance attributes of an `<op>`, evaluated for a node `[IN-13]`.
 #[must_use]
-pub fn parameters(m: &mut Model, op: OpIx, node: NodeIx) -> Option<Arc<TextMap>> {
+pub(crate) fn parameters(m: &mut Model, op: OpIx, node: NodeIx) -> Option<Arc<TextMap>> {
     let table = crate::scheduler::config::op_parameters(m, op, Some(node));
     (!table.is_empty()).then(|| Arc::new(table))
 }
@@ -248,7 +248,7 @@ pub(super) fn seconds(ms: u32) -> i64 {
 }
 
 /// The response to a failure of an operation, and the role allowed after it `[AC-3.6]` `[ST-10.8]` `[ST-10.9]`.
-pub fn failure_response(m: &mut Model, r: ResourceIx, task: Task, interval_ms: u32) -> (OnFail, Role) {
+pub(crate) fn failure_response(m: &mut Model, r: ResourceIx, task: Task, interval_ms: u32) -> (OnFail, Role) {
     let op = find(m, r, task, interval_ms);
     let table = meta(m, r, task, interval_ms, op, None);
     let resets_remote = {

@@ -15,7 +15,7 @@ use crate::scheduler::status::awaits_maintenance;
 use crate::scheduler::survivors::{instances, may_have_survived};
 
 /// Probes of all resources, node by node `[AC-9.1]`.
-pub fn probes(m: &mut Model) {
+pub(crate) fn probes(m: &mut Model) {
     for node in m.strict.kept_fenced.clone() {
         // The plan has to have the unfencing, to say why it is blocked.
         unfence::trigger(m, None, node, None);
@@ -49,7 +49,7 @@ fn allows_probes(m: &Model, node: NodeIx) -> bool {
 }
 
 /// Probes a resource, or the parts of a collective, on a node. Returns whether there is any probe `[AC-9.2]`.
-pub fn probe(m: &mut Model, r: ResourceIx, node: NodeIx) -> bool {
+pub(crate) fn probe(m: &mut Model, r: ResourceIx, node: NodeIx) -> bool {
     match m[r].kind() {
         Kind::Primitive => probe_primitive(m, r, node),
         Kind::Group if is_never_probed(m, r, node) => false,

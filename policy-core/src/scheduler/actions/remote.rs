@@ -55,7 +55,7 @@ pub(super) fn connection_state(m: &Model, connection: ResourceIx) -> Connection 
 }
 
 /// Orders all actions on remote and guest nodes, newest first `[AC-14.1]`.
-pub fn remote_orderings(m: &mut Model) {
+pub(crate) fn remote_orderings(m: &mut Model) {
     if !m.has_remote_nodes {
         return;
     }

@@ -11,7 +11,7 @@ use crate::scheduler::model::{
 use crate::scheduler::ordering::order;
 
 /// Fencing and shutdown, node by node `[AC-15]`.
-pub fn fencing_and_shutdown(m: &mut Model) {
+pub(crate) fn fencing_and_shutdown(m: &mut Model) {
     let managed = m.resources.iter().any(|r| r.is_primitive() && r.is(ResourceFlags::MANAGED));
     if !managed {
         m.tell(Level::Notice, "Delaying fencing operations until there are resources to manage");

@@ -11,14 +11,14 @@ use crate::scheduler::planner::{self, Revision};
 use crate::scheduler::status::may_not_be_running;
 
 /// Actions of all resources, in resource order `[AC-10]` `[CL-9]`.
-pub fn resources(m: &mut Model) {
+pub(crate) fn resources(m: &mut Model) {
     for r in m.top.clone() {
         of(m, r);
     }
 }
 
 /// Actions of a resource and all below it.
-pub fn of(m: &mut Model, r: ResourceIx) {
+pub(crate) fn of(m: &mut Model, r: ResourceIx) {
     if m[r].is_primitive() { transition(m, r) } else { collectives::actions(m, r) }
 }
 

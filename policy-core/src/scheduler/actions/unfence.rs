@@ -64,7 +64,7 @@ fn definition_changed(m: &mut Model, device: ResourceIx, node: NodeIx, all: &str
 
 /// Whether the node has been unfenced.
 #[must_use]
-pub fn is_unfenced(m: &Model, node: NodeIx) -> bool {
+pub(crate) fn is_unfenced(m: &Model, node: NodeIx) -> bool {
     m.strict.guests_without_key.contains(&node) || m.attribute(node, "#node-unfenced").is_some_and(|value| value != "0")
 }
 

@@ -10,20 +10,20 @@ pub(super) const INFINITY: i32 = 1_000_000;
 
 /// The combined activity of a collective's instances [CL-9.4].
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub struct Activity {
+pub(crate) struct Activity {
     /// Some instance is active.
-    pub active: bool,
+    pub(crate) active: bool,
     /// Some instance is starting.
-    pub starting: bool,
+    pub(crate) starting: bool,
     /// Some instance is stopping.
-    pub stopping: bool,
+    pub(crate) stopping: bool,
     /// Some instance is both stopping and starting.
-    pub restarting: bool,
+    pub(crate) restarting: bool,
 }
 
 /// The activity of the primitives below R [CL-9.4].
 #[must_use]
-pub fn activity(m: &Model, r: ResourceIx) -> Activity {
+pub(crate) fn activity(m: &Model, r: ResourceIx) -> Activity {
     let mut sum = Activity::default();
     for leaf in m.leaves(r) {
         let required = |task: Task, pseudo_too: bool| {
@@ -42,7 +42,7 @@ pub fn activity(m: &Model, r: ResourceIx) -> Activity {
 }
 
 /// Creates all actions of a group, clone or bundle [CL-9].
-pub fn actions(m: &mut Model, r: ResourceIx) {
+pub(crate) fn actions(m: &mut Model, r: ResourceIx) {
     match m[r].kind() {
         Kind::Primitive => {}
         Kind::Group => group(m, r),

@@ -10,7 +10,7 @@ mod notify;
 mod orderings;
 mod probes;
 
-pub use actions::{Activity, actions, activity};
-pub use notifications::{create_notifications, notify_fenced_stop};
-pub use orderings::implicit;
-pub use probes::probe;
+pub(crate) use actions::actions;
+pub(crate) use notifications::{create_notifications, notify_fenced_stop};
+pub(crate) use orderings::implicit;
+pub(crate) use probes::probe;

@@ -120,7 +120,7 @@ fn pseudo(m: &mut Model, r: ResourceIx, when: NotifyWhen, names: (Task, Task), l
 
 /// Creates the notifications of a clone's instances. This happens while the graph is built, after the flags of the
 /// clone's own actions were computed again [CL-14.3].
-pub fn create_notifications(m: &mut Model, c: ResourceIx) {
+pub(crate) fn create_notifications(m: &mut Model, c: ResourceIx) {
     let Some(state) = m[c].clone_state() else { return };
     let made = state.notifications;
     let leaves = m.leaves(c);
@@ -142,7 +142,7 @@ pub fn create_notifications(m: &mut Model, c: ResourceIx) {
 }
 
 /// Notifies the other instances of a stop that is implied by fencing [CL-14.7].
-pub fn notify_fenced_stop(m: &mut Model, stop: ActionIx, fencing: ActionIx) {
+pub(crate) fn notify_fenced_stop(m: &mut Model, stop: ActionIx, fencing: ActionIx) {
     let Some(p) = m[stop].resource.filter(|&p| m[p].is(ResourceFlags::NOTIFY)) else { return };
     let like = Like { optional: m[fencing].optional(), runnable: m[fencing].runnable(), priority: INFINITY };
     let (post, post_done) = post(m, p, fencing, (Task::Stonith, Task::Stop), like);

@@ -15,7 +15,7 @@ const SHOWS_THEN: Kinds = Kinds::SHOWS_THEN;
 const SHOWS_FIRST: Kinds = Kinds::SHOWS_FIRST;
 
 /// Creates the implicit constraints of a group, clone or bundle and of everything in it [CL-10].
-pub fn implicit(m: &mut Model, r: ResourceIx) {
+pub(crate) fn implicit(m: &mut Model, r: ResourceIx) {
     match m[r].kind() {
         Kind::Primitive => {}
         Kind::Group => group(m, r),

@@ -6,7 +6,7 @@ use crate::scheduler::model::{ActionKey, Kind, Kinds, Model, NodeIx, ProbeMode, 
 use crate::scheduler::ordering::order;
 
 /// Probes a group, clone or bundle on a node; whether any probe was created [CL-15].
-pub fn probe(m: &mut Model, r: ResourceIx, node: NodeIx) -> bool {
+pub(crate) fn probe(m: &mut Model, r: ResourceIx, node: NodeIx) -> bool {
     match m[r].kind() {
         Kind::Primitive => false,
         Kind::Group => {

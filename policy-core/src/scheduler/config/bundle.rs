@@ -322,7 +322,7 @@ fn bundle_node(m: &mut Model, name: &str) -> NodeIx {
 
 /// Makes the id of a bundle's resource: as [`sanitize_id`], but colons stay [IN-12.7].
 #[must_use]
-pub fn valid_id(text: &str) -> String {
+pub(crate) fn valid_id(text: &str) -> String {
     // Sanitizing keeps the position of every byte.
     sanitize_id(text).char_indices().map(|(at, c)| if text.as_bytes()[at] == b':' { ':' } else { c }).collect()
 }

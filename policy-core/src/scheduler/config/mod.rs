@@ -1,6 +1,6 @@
 //! CIB configuration to model: options, nodes, resources, constraints.
 //!
-//! [`unpack`] copies the configuration (not the status) into [`Model::config`] and works on the copy: it replaces
+//! `unpack` copies the configuration (not the status) into [`Model::config`] and works on the copy: it replaces
 //! references between elements by their targets, merges templates, and adds implied connections and the parts of
 //! bundles. So every later pass reads plain elements. Constraints are read after the status, by
 //! [`constraints::unpack`].
@@ -13,7 +13,7 @@ mod implied;
 mod nodes;
 mod options;
 mod parameters;
-pub mod reference;
+pub(crate) mod reference;
 pub(super) mod resources;
 mod sets;
 mod settings;
@@ -22,10 +22,10 @@ mod template;
 mod topology;
 mod values;
 
-pub use parameters::{op_meta_sets, op_parameters, parameters};
-pub use sets::Scope;
+pub use parameters::parameters;
+pub(crate) use parameters::{op_meta_sets, op_parameters};
+pub(crate) use sets::Scope;
 
-pub use bundle::valid_id;
 pub(crate) use nodes::add_attributes;
 pub(crate) use options::cluster_option;
 pub(crate) use resources::unpack_removed;
@@ -41,7 +41,7 @@ pub const FEATURE_SET: &str = "3.20.5";
 ///
 /// # Errors
 /// [`Error`] if the document is not a CIB at all.
-pub fn unpack(cib: &Document, options: &Options) -> Result<Model, Error> {
+pub(crate) fn unpack(cib: &Document, options: &Options) -> Result<Model, Error> {
     let root = cib.root();
     if cib.name(root) != "cib" {
         return Err(Error::NotACib(cib.name(root).to_owned()));
@@ -121,7 +121,7 @@ pub(crate) fn section(doc: &Document, name: &str) -> Option<Element> {
 impl Model {
     /// The context of all rules: the time, and the scores of health colours.
     #[must_use]
-    pub fn rule_context(&self) -> Context<'_> {
+    pub(crate) fn rule_context(&self) -> Context<'_> {
         Context {
             local: DateTime::from_epoch(self.now, self.utc_offset),
             health: self.health_scores(),
@@ -139,7 +139,7 @@ impl Model {
     }
 
     /// Records the messages and the next change from an evaluation of rules.
-    pub fn note(&mut self, evaluation: cib_core::rules::Evaluation) {
+    pub(crate) fn note(&mut self, evaluation: cib_core::rules::Evaluation) {
         if let Some(change) = evaluation.next_change {
             self.recheck_at(change.epoch_seconds());
         }
@@ -153,7 +153,7 @@ impl Model {
 
     /// Reads a score, which may be a health colour [IN-3.3]; `None` if the text is not a score.
     #[must_use]
-    pub fn parse_score(&self, text: &str) -> Option<crate::scheduler::model::Score> {
+    pub(crate) fn parse_score(&self, text: &str) -> Option<crate::scheduler::model::Score> {
         let score = cib_core::rules::Score::parse(text, &self.health_scores()).ok()?;
         Some(crate::scheduler::model::Score::clamped(score.get().into()))
     }

@@ -49,7 +49,7 @@ fn has_rules(m: &mut Model, resource: ResourceIx) -> bool {
 }
 
 /// The instance attributes of an operation's definition, evaluated for a node.
-pub fn op_parameters(m: &mut Model, op: OpIx, node: Option<NodeIx>) -> TextMap {
+pub(crate) fn op_parameters(m: &mut Model, op: OpIx, node: Option<NodeIx>) -> TextMap {
     let mut table = TextMap::new();
     if m[op].has_sets {
         let (element, scope) = (m[op].element, Scope { node, ..Scope::default() });
@@ -60,7 +60,7 @@ pub fn op_parameters(m: &mut Model, op: OpIx, node: Option<NodeIx>) -> TextMap {
 
 /// Unpacks `meta_attributes` sets for an action [IN-14.2]: those of its definition `op`, or with `None` those of
 /// `op_defaults`. Between these calls, the caller adds the attributes of the definition and the probe timeout.
-pub fn op_meta_sets(
+pub(crate) fn op_meta_sets(
     m: &mut Model,
     resource: ResourceIx,
     op: Option<OpIx>,

@@ -4,7 +4,7 @@ use crate::scheduler::model::{Element, Model, ResourceIx, Symbol};
 
 /// The target of a reference.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Reference {
+pub(crate) enum Reference {
     /// One resource.
     Resource(ResourceIx),
     /// The members of a template or tag, in order.
@@ -13,13 +13,13 @@ pub enum Reference {
 
 /// The resource that `name` refers to: by id, or by history id; then it is the outermost one.
 #[must_use]
-pub fn resource(m: &Model, name: &str) -> Option<ResourceIx> {
+pub(crate) fn resource(m: &Model, name: &str) -> Option<ResourceIx> {
     let found = m.resource(name)?;
     Some(if m.id(found) == name { found } else { m.top(found) })
 }
 
 /// The resource, template or tag that `name` refers to. If there is none, adds a message.
-pub fn reference(m: &mut Model, name: &str) -> Option<Reference> {
+pub(crate) fn reference(m: &mut Model, name: &str) -> Option<Reference> {
     if let Some(found) = resource(m, name) {
         return Some(Reference::Resource(found));
     }
@@ -50,7 +50,7 @@ fn is_template(m: &Model, name: &str) -> bool {
 /// The resource sets of a constraint in order. A reference to a set is replaced by its original, and the following sets
 /// are then the siblings of the original [IN-15.6].
 #[must_use]
-pub fn sets(m: &Model, constraint: Element) -> Vec<Element> {
+pub(crate) fn sets(m: &Model, constraint: Element) -> Vec<Element> {
     let doc = &m.config;
     let mut sets = Vec::new();
     let mut at = doc.child(constraint, "resource_set");
@@ -88,7 +88,7 @@ fn next_set(m: &Model, set: Element) -> Option<Element> {
 
 /// The names that a set lists, in order.
 #[must_use]
-pub fn names(m: &Model, set: Element) -> Vec<String> {
+pub(crate) fn names(m: &Model, set: Element) -> Vec<String> {
     m.config.children_named(set, "resource_ref").map(|r| m.config.id(r).unwrap_or_default().to_owned()).collect()
 }
 
@@ -96,7 +96,7 @@ pub fn names(m: &Model, set: Element) -> Vec<String> {
 ///
 /// # Errors
 /// The first name that is not a resource, together with the resources before it.
-pub fn members(m: &Model, set: Element) -> Result<Vec<ResourceIx>, (Vec<ResourceIx>, String)> {
+pub(crate) fn members(m: &Model, set: Element) -> Result<Vec<ResourceIx>, (Vec<ResourceIx>, String)> {
     let mut found = Vec::new();
     for name in names(m, set) {
         match resource(m, &name) {

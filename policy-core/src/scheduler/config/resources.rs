@@ -4,7 +4,7 @@ use super::settings;
 use super::{bundle, clone, implied, template};
 use crate::scheduler::model::{
     Element, Group, Level, Message, Model, NodeFlags, NodeIx, NodeKind, Op, OpIx, Resource, ResourceFlags, ResourceIx,
-    Role, Score, Symbol, Task, TextMap, Variant, sym,
+    Score, Symbol, Task, TextMap, Variant, sym,
 };
 use cib_core::rules::{parse_boolean, parse_interval, parse_milliseconds};
 
@@ -338,24 +338,9 @@ pub(crate) fn unpack_removed(m: &mut Model, attributes: &[(String, String)]) -> 
 }
 
 impl Model {
-    /// Finds the definition of an operation [IN-14.1].
-    #[must_use]
-    pub fn find_op(&self, resource: ResourceIx, name: Task, interval_ms: u32, disabled_too: bool) -> Option<OpIx> {
-        self[resource].ops().find(|&op| {
-            let op = &self[op];
-            op.interval_ms == interval_ms && op.name == name && (disabled_too || op.enabled)
-        })
-    }
-
-    /// The target role that has an effect: Stopped, or Unpromoted in a promotable clone [ST-12.6].
-    #[must_use]
-    pub fn target_role(&self, resource: ResourceIx) -> Option<Role> {
-        self[resource].target_role
-    }
-
     /// The configured id of a resource, without its instance number.
     #[must_use]
-    pub fn base_name(&self, name: Symbol) -> &str {
+    pub(crate) fn base_name(&self, name: Symbol) -> &str {
         crate::scheduler::model::base_name(self.text(name))
     }
 }

@@ -6,13 +6,13 @@ use rustc_hash::FxHashMap;
 
 /// The context for the rules of a set besides the time [IN-5.4].
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Scope {
+pub(crate) struct Scope {
     /// The node whose attributes they test.
-    pub node: Option<NodeIx>,
+    pub(crate) node: Option<NodeIx>,
     /// The resource whose class, provider and type they test.
-    pub resource: Option<ResourceIx>,
+    pub(crate) resource: Option<ResourceIx>,
     /// The operation that they test.
-    pub operation: Option<(Task, u32)>,
+    pub(crate) operation: Option<(Task, u32)>,
 }
 
 /// How a set treats entries that are already in the table.
@@ -39,13 +39,13 @@ impl Values for View<'_> {
 impl Model {
     /// A table of this model, for rules.
     #[must_use]
-    pub fn values<'a>(&'a self, map: &'a TextMap) -> impl Values + 'a {
+    pub(crate) fn values<'a>(&'a self, map: &'a TextMap) -> impl Values + 'a {
         View { symbols: &self.symbols, map }
     }
 
     /// The kind of a resource, for rules.
     #[must_use]
-    pub fn resource_kind(&self, resource: ResourceIx) -> ResourceKind<'_> {
+    pub(crate) fn resource_kind(&self, resource: ResourceIx) -> ResourceKind<'_> {
         let r = &self[resource];
         let text = |s: Option<Symbol>| s.map(|s| self.text(s));
         ResourceKind { class: text(r.class), provider: text(r.provider), kind: text(r.agent) }

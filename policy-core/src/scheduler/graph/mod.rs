@@ -2,15 +2,14 @@
 //!
 //! A [`Graph`] consists of owned text and numbers, so it outlives the schedule that made it.
 //! [`crate::coordinator::transition`] or the simulator can carry it out, and [`Graph::write`] writes it. A
-//! [`CompactGraph`] has the same content with each action written once, for graphs of any size. Programs that store,
-//! compare or search schedules use a [`Plan`]; [`Graph::to_petgraph`] gives a graph for the algorithms of that library.
+//! [`CompactGraph`] has the same content with each action written once, for graphs of any size.
+//! [`Graph::to_petgraph`] gives a graph for the algorithms of that library.
 
 mod attributes;
 mod build;
 mod compact;
 mod dot;
 mod element;
-mod plan;
 pub(crate) mod pruning;
 pub(crate) mod sequence;
 mod steps;
@@ -21,7 +20,6 @@ pub use build::{build, build_compact};
 pub(crate) use compact::Steps;
 pub use compact::{CompactGraph, Step};
 pub use dot::{DotOptions, dot};
-pub use plan::{NodeScore, Plan, PlannedChange};
 pub use xml::escape;
 
 /// The transition graph `[OR-8]`.

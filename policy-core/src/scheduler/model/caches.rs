@@ -10,7 +10,7 @@ pub(crate) type HistoryIndex = FxHashMap<(Option<Symbol>, Symbol), SmallVec<Hist
 
 /// The fail counts among a node's attributes, by the name of the resource in them.
 #[derive(Clone, Debug, Default)]
-pub struct FailCounts {
+pub(crate) struct FailCounts {
     /// How many attributes the node had when this was made.
     pub(in crate::scheduler) attributes: usize,
     /// Count and time of the last failure.
@@ -21,7 +21,7 @@ pub struct FailCounts {
 
 /// The result of a comparison [ST-16.5].
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub enum Match {
+pub(crate) enum Match {
     /// Nothing has changed.
     #[default]
     Same,
@@ -36,22 +36,22 @@ pub enum Match {
 impl Match {
     /// Whether parameters have certainly changed.
     #[must_use]
-    pub fn differs(self) -> bool {
+    pub(crate) fn differs(self) -> bool {
         matches!(self, Self::Different | Self::Restart)
     }
 }
 
 /// Calculated digests of one operation on one node.
 #[derive(Clone, Debug)]
-pub struct Record {
+pub(crate) struct Record {
     /// The digest of all parameters.
-    pub all: String,
+    pub(crate) all: String,
     /// The digest of the parameters that need a restart, if the first entry listed them.
-    pub restart: Option<String>,
+    pub(crate) restart: Option<String>,
     /// The digest of the parameters that are not private, if asked for.
-    pub secure: Option<String>,
+    pub(crate) secure: Option<String>,
     /// The last result.
-    pub result: Match,
+    pub(crate) result: Match,
 }
 
 /// Facts about the instance attributes in an element.

@@ -105,7 +105,7 @@ fn symmetry(m: &mut Model, element: Element, constraint: Option<(Element, Strict
 }
 
 /// Stores an `rsc_order` whose templates and tags are already expanded `[OR-3]`.
-pub fn unpack_order(m: &mut Model, constraint: Element) {
+pub(crate) fn unpack_order(m: &mut Model, constraint: Element) {
     let strict = strictness(m, constraint, Strictness::Mandatory);
     let symmetry = symmetry(m, constraint, None);
     let sets = reference::sets(m, constraint);

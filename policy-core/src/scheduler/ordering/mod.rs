@@ -15,12 +15,12 @@ mod tickets;
 use crate::scheduler::model::Model;
 
 pub(crate) use collective::{is_interleaved, recompute, subject};
-pub use constraints::unpack_order;
-pub use relate::{anti_colocation, order};
-pub use tickets::unpack_ticket;
+pub(crate) use constraints::unpack_order;
+pub(crate) use relate::{anti_colocation, order};
+pub(crate) use tickets::unpack_ticket;
 
 /// Turns constraints into relations, and propagates their effects [OR-6] [OR-7].
-pub fn apply(m: &mut Model) {
+pub(crate) fn apply(m: &mut Model) {
     apply::apply_constraints(m);
     propagate::propagate(m);
     invalid::disable_invalid(m);

@@ -5,7 +5,7 @@ use crate::scheduler::model::{ActionKey, End, Kinds, Model, Order, ResourceFlags
 /// Records the constraint "first, then" and the orderings that live migration adds to it `[OR-1.2]` `[OR-3.8]`.
 ///
 /// The actions are looked up later, when all of them exist (`super::apply`).
-pub fn order(m: &mut Model, first: impl Into<End>, then: impl Into<End>, kinds: Kinds) {
+pub(crate) fn order(m: &mut Model, first: impl Into<End>, then: impl Into<End>, kinds: Kinds) {
     let (first, then) = (complete(m, first.into()), complete(m, then.into()));
     m.orders.push(Order { first, then, kinds });
     order_migration(m, first, then);
@@ -66,7 +66,11 @@ fn order_migration(m: &mut Model, first: End, then: End) {
 }
 
 /// The orderings of a colocation with score -INFINITY: each resource stops before the other one starts `[OR-5.3]`.
-pub fn anti_colocation(m: &mut Model, dependent: (ResourceIx, Option<Role>), primary: (ResourceIx, Option<Role>)) {
+pub(crate) fn anti_colocation(
+    m: &mut Model,
+    dependent: (ResourceIx, Option<Role>),
+    primary: (ResourceIx, Option<Role>),
+) {
     for ((first, first_role), (then, then_role)) in [(dependent, primary), (primary, dependent)] {
         for &goes in lets_go(first_role) {
             for &comes in takes(then_role) {

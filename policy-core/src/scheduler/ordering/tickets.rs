@@ -8,7 +8,7 @@ use crate::scheduler::model::{
 use crate::scheduler::placement::explained;
 
 /// Applies an `rsc_ticket` whose templates and tags are already expanded `[OR-4.2]`.
-pub fn unpack_ticket(m: &mut Model, constraint: Element) {
+pub(crate) fn unpack_ticket(m: &mut Model, constraint: Element) {
     let id = m.config.id(constraint).unwrap_or_default().to_owned();
     let Some(name) = m.config.attr(constraint, "ticket").filter(|name| !name.is_empty()).map(str::to_owned) else {
         m.config_error(format!("Ignoring constraint '{id}' without ticket specified"));

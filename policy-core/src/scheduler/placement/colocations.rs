@@ -6,7 +6,7 @@ use crate::scheduler::model::{Colocation, ColocationIx, Kind, Model, ResourceFla
 
 /// The side of a resource in its colocations.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Side {
+pub(crate) enum Side {
     /// Colocations in which the resource is the dependent; ordered by their primaries.
     ThisWith,
     /// Colocations in which the resource is the primary; ordered by their dependents.
@@ -14,7 +14,7 @@ pub enum Side {
 }
 
 /// Stores a colocation and enters it into the lists of both resources, unless its score is 0 [PL-10.1], [PL-10.5].
-pub fn insert(m: &mut Model, colocation: Colocation) {
+pub(crate) fn insert(m: &mut Model, colocation: Colocation) {
     if colocation.score == Score::ZERO {
         return;
     }
@@ -52,7 +52,7 @@ fn compare(m: &Model, a: ColocationIx, b: ColocationIx, side: Side) -> Ordering 
 
 /// The colocations in which R is, or represents, the dependent or the primary, in order.
 #[must_use]
-pub fn relevant(m: &Model, r: ResourceIx, side: Side) -> Vec<ColocationIx> {
+pub(crate) fn relevant(m: &Model, r: ResourceIx, side: Side) -> Vec<ColocationIx> {
     let mut list = Vec::new();
     collect(m, r, r, side, &mut list);
     list
@@ -161,7 +161,7 @@ fn represents_bundle(m: &Model, bundle: ResourceIx, o: ResourceIx) -> bool {
 
 /// Whether the dependent's preferences influence the placement of this primary [PL-13.1].
 #[must_use]
-pub fn has_influence(m: &Model, c: ColocationIx, primary: ResourceIx) -> bool {
+pub(crate) fn has_influence(m: &Model, c: ColocationIx, primary: ResourceIx) -> bool {
     let colocation = &m[c];
     let dependent = &m[colocation.dependent];
     let p = &m[primary];

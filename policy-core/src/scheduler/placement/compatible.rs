@@ -6,7 +6,7 @@ use crate::scheduler::model::{Kind, Model, NodeIx, NodeKind, ResourceFlags, Reso
 
 /// The instances of a clone in list order, or the containers of a bundle.
 #[must_use]
-pub fn instances(m: &Model, collective: ResourceIx) -> Vec<ResourceIx> {
+pub(crate) fn instances(m: &Model, collective: ResourceIx) -> Vec<ResourceIx> {
     match m[collective].kind() {
         Kind::Bundle => replicas(m, collective).iter().map(|replica| replica.container).collect(),
         _ => m[collective].children.clone(),
@@ -16,7 +16,7 @@ pub fn instances(m: &Model, collective: ResourceIx) -> Vec<ResourceIx> {
 /// The instance of `collective` compatible with `r`: on the same node, or on nodes with the same value of an attribute,
 /// optionally only in one role; by history or as assigned [CL-5.4].
 #[must_use]
-pub fn compatible(
+pub(crate) fn compatible(
     m: &Model,
     r: ResourceIx,
     collective: ResourceIx,

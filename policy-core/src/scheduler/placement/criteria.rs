@@ -9,7 +9,7 @@ use crate::scheduler::status::{causes, fail_count, has_fail_counts};
 use cib_core::rules::parse_integer;
 
 /// Shutdown locks, locations, stickiness, thresholds, exclusive discovery [PL-9].
-pub fn criteria(m: &mut Model) {
+pub(crate) fn criteria(m: &mut Model) {
     if m.options.shutdown_lock {
         for r in m.top.clone() {
             lock(m, r);
@@ -128,7 +128,7 @@ fn ban_failed(m: &mut Model, r: ResourceIx, node: NodeIx) {
 
 /// The resource to ban from a node because a primitive's failures there have reached its threshold [PL-9.4] (a).
 #[must_use]
-pub fn reached_threshold(m: &mut Model, r: ResourceIx, node: NodeIx) -> Option<ResourceIx> {
+pub(crate) fn reached_threshold(m: &mut Model, r: ResourceIx, node: NodeIx) -> Option<ResourceIx> {
     if clears_failcount(m, r, node) { None } else { banned_by_failures(m, r, node) }
 }
 

@@ -130,7 +130,7 @@ pub fn table_order(keys: &[&str], copies: u32) -> Vec<usize> {
 }
 
 /// Sorts with exactly the steps of [PL-A]: halves split at ⌊n/2⌋, the left element wins unless it is greater.
-pub fn merge_sort<T: Copy>(items: &mut [T], compare: &mut impl FnMut(T, T) -> Ordering) {
+pub(crate) fn merge_sort<T: Copy>(items: &mut [T], compare: &mut impl FnMut(T, T) -> Ordering) {
     let middle = items.len() / 2;
     if middle == 0 {
         return;

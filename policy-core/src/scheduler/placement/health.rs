@@ -5,7 +5,7 @@ use super::queries::meta_true;
 use crate::scheduler::model::{HealthStrategy, Location, Model, NodeIx, ProbeMode, Score, sym};
 
 /// Stores a location constraint for every node whose health is not neutral and every top-level resource [PL-8].
-pub fn health(m: &mut Model) {
+pub(crate) fn health(m: &mut Model) {
     if m.options.health_strategy == HealthStrategy::None {
         return;
     }

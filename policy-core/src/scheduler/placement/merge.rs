@@ -25,11 +25,11 @@ pub(super) fn factor_of(score: Score) -> f32 {
 #[derive(Clone, Copy)]
 pub(super) struct Merging {
     /// The resource for which attributes of the receiving table are looked up; absent only in sorting.
-    pub target: Option<ResourceIx>,
+    pub(crate) target: Option<ResourceIx>,
     /// Never let the receiver's good scores become negative.
-    pub only_positive: bool,
+    pub(crate) only_positive: bool,
     /// Which colocations of the source are followed.
-    pub side: Side,
+    pub(crate) side: Side,
 }
 
 /// Incorporate(colocation, P): adds the dependent's preferences to P's table [PL-13.2].

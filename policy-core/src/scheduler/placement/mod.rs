@@ -1,15 +1,15 @@
 //! Scores, and which node each resource gets.
 //!
-//! The passes, in the order of a run: `health`, then (while constraints are read) [`unpack_location`] and
-//! [`unpack_colocation`], `criteria`, and [`assign`]. Everything is written into the node tables and the `assigned`
+//! The passes, in the order of a run: `health`, then (while constraints are read) `unpack_location` and
+//! `unpack_colocation`, `criteria`, and `assign`. Everything is written into the node tables and the `assigned`
 //! fields of the model's resources; the score lines are recorded on the way, if they are wanted.
 
 mod affects;
 mod bundle;
 mod chain;
 mod clone;
-pub mod colocations;
-pub mod compatible;
+pub(crate) mod colocations;
+pub(crate) mod compatible;
 mod criteria;
 mod group;
 pub mod hashing;
@@ -28,20 +28,19 @@ mod scores;
 mod trace;
 mod utilization;
 
-pub use crate::compat::look;
-pub(crate) use criteria::{apply_locations, banned_by_failures};
-pub use criteria::{criteria, reached_threshold};
-pub use health::health;
-pub use primitive::{assign_to, unassign, unassign_fully};
-pub use read_colocation::unpack_colocation;
-pub use read_location::unpack_location;
+pub(crate) use criteria::apply_locations;
+pub(crate) use criteria::{criteria, reached_threshold};
+pub(crate) use health::health;
+pub(crate) use primitive::unassign_fully;
+pub(crate) use read_colocation::unpack_colocation;
+pub(crate) use read_location::unpack_location;
 pub(crate) use trace::explained;
 pub(super) use utilization::{amount, fits};
 
 use crate::scheduler::model::{Effort, Kind, Model, NodeIx, PlacementStrategy, ResourceFlags, ResourceIx};
 
 /// Chooses nodes and promotes [PL-2.1].
-pub fn assign(m: &mut Model) {
+pub(crate) fn assign(m: &mut Model) {
     if m.options.placement != PlacementStrategy::Default {
         order::sort_resources(m);
     }

@@ -151,7 +151,7 @@ fn prefers_current_node(m: &Model, r: ResourceIx) -> bool {
 }
 
 /// AssignTo(R, node or none, forced, stop-if-fail) [PL-17.1]. Returns whether anything changed.
-pub fn assign_to(m: &mut Model, r: ResourceIx, node: Option<NodeIx>, forced: bool, stop_if_fail: bool) -> bool {
+pub(crate) fn assign_to(m: &mut Model, r: ResourceIx, node: Option<NodeIx>, forced: bool, stop_if_fail: bool) -> bool {
     if !m[r].is_primitive() {
         let mut changed = false;
         for at in 0..m[r].children.len() {
@@ -220,7 +220,7 @@ fn adjust_actions(m: &mut Model, r: ResourceIx) {
 }
 
 /// Undoes the assignment of R and everything below it [PL-17.3].
-pub fn unassign(m: &mut Model, r: ResourceIx) {
+pub(crate) fn unassign(m: &mut Model, r: ResourceIx) {
     m[r].flags.insert(ResourceFlags::UNASSIGNED);
     if let Some(assigned) = m[r].assigned.take() {
         let count = &mut m[assigned.node].assigned;
@@ -235,7 +235,7 @@ pub fn unassign(m: &mut Model, r: ResourceIx) {
 
 /// Unassigns R as if it had been assigned to no node at all, with all consequences [CL-12.4]. Returns whether that
 /// changed where anything is assigned.
-pub fn unassign_fully(m: &mut Model, r: ResourceIx) -> bool {
+pub(crate) fn unassign_fully(m: &mut Model, r: ResourceIx) -> bool {
     assign_to(m, r, None, true, true)
 }
 

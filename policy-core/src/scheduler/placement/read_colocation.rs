@@ -33,7 +33,7 @@ struct Set {
 }
 
 /// Stores an `rsc_colocation` whose templates and tags are already expanded [PL-10].
-pub fn unpack_colocation(m: &mut Model, constraint: Element) {
+pub(crate) fn unpack_colocation(m: &mut Model, constraint: Element) {
     let id = m.config.id(constraint).unwrap_or_default().to_owned();
     let id = m.symbols.intern(&id);
     let attr = |m: &Model, name: &str| m.config.attr(constraint, name).map(str::to_owned);

@@ -11,7 +11,7 @@ use crate::scheduler::model::{Element, Level, Location, Model, NodeIx, ProbeMode
 type Groups = Vec<Option<String>>;
 
 /// Stores an `rsc_location` whose templates and tags are already expanded [PL-6].
-pub fn unpack_location(m: &mut Model, constraint: Element) {
+pub(crate) fn unpack_location(m: &mut Model, constraint: Element) {
     let sets = reference::sets(m, constraint);
     if !sets.is_empty() {
         for set in sets {

@@ -19,7 +19,7 @@ fn disconnected_guests(m: &Model) -> impl Iterator<Item = NodeIx> {
 /// The scheduler would restart a guest with active resources. Without its history, it connects and probes them. That is
 /// done only if nothing has failed, and the resulting plan probes each of them.
 #[must_use]
-pub fn reconnect_guests(prepared: &Document, read: &Model, options: &Options) -> Option<Document> {
+pub(super) fn reconnect_guests(prepared: &Document, read: &Model, options: &Options) -> Option<Document> {
     let is_closed = |c: ResourceIx| read[c].active.is_empty() && read.failed.iter().all(|failed| failed.resource != c);
     let in_use = disconnected_guests(read).filter(|&node| !read[node].active.is_empty() && !has_failures(read, node));
     let mut guests: Vec<NodeIx> = in_use.filter(|&node| read[node].connection.is_some_and(is_closed)).collect();

@@ -73,8 +73,7 @@ impl Safeguards {
             let capacity = capacities.find(|it| it.0 == name).map_or(0, |it| amount(&it.1));
             // The scheduler counts an unmanaged resource only once it gets to it.
             let unmanaged = users.iter().map(|it| it.0.resource).filter(|&r| !m[r].is(ResourceFlags::MANAGED));
-            let reservation =
-                unmanaged.map(Revision::Reserve).find(|&it| self.makes_all_revisions && !m.is_revised(it));
+            let reservation = unmanaged.map(Revision::Reserve).find(|&it| !m.is_revised(it));
             self.share(&users, capacity, |it| {
                 let top = m.top(it.resource);
                 let banned = if m[top].active.contains(&node) { it.resource } else { top };

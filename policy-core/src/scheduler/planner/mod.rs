@@ -32,13 +32,11 @@ mod urgency;
 mod withhold;
 
 pub(super) use dependencies::{Dependency, dependencies, ordered_pairs};
-pub use guests::reconnect_guests;
 pub(crate) use orderings::correct_orderings;
 pub(super) use prerequisites::keep_prerequisites_outside;
 pub(crate) use presence::Level;
 pub(crate) use revisions::Revision;
 pub(super) use revisions::{Revisions, freeze, revise_actions};
-pub use safeguards::Safeguards;
 pub(super) use urgency::{must_end_despite, without_ticket};
 
 mod outstanding;
@@ -46,7 +44,10 @@ mod outstanding;
 use super::graph::{Action, CompactGraph};
 use super::model::{ActionKey, Document, Model, ResourceIx, Role};
 use super::placement::pins::Placements;
-use super::{Error, Options, exclude_newcomers};
+use super::prepare::exclude_newcomers;
+use super::{Error, Options};
+use guests::reconnect_guests;
+use safeguards::Safeguards;
 use std::borrow::Cow;
 
 /// How often the scheduler runs for one plan at most. The actions that still call for a revision are then blocked.
@@ -57,7 +58,7 @@ const MAX_ATTEMPTS: usize = 64;
 #[non_exhaustive]
 pub struct PlanContext {
     /// The ids of the nodes that a partition with quorum may take to be down, such as those that have joined this one
-    /// since it lost quorum. See [`exclude_newcomers`].
+    /// since it lost quorum. Without quorum, no resource moves to them.
     pub newcomers: Vec<u32>,
     /// The names of nodes to fence if they are offline, although the status shows them as cleanly down ([OW-8]).
     pub required_fencing: Vec<String>,
@@ -154,7 +155,7 @@ impl Planner<'_> {
     fn revise(&self, cib: &Document, pins: &Placements, mut model: Model) -> Result<Draft, Error> {
         let mut attempts = 0;
         loop {
-            let (graph, safeguards) = model.decide_with_safeguards(true);
+            let (graph, safeguards) = model.decide_with_safeguards();
             let new = model.next_revisions(&graph);
             attempts += 1;
             let known = &model.strict.reprobes.needs;

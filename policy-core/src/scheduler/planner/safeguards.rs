@@ -16,10 +16,9 @@ use crate::scheduler::survivors;
 use cib_core::rules::is_true;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The actions that must be left out of a graph. [`plan_transition`](crate::plan_transition) applies them itself.
+/// The actions that must be left out of a graph.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
-pub struct Safeguards {
+pub(super) struct Safeguards {
     /// The inputs that have yet to be added to the graph, by action id.
     inputs: BTreeMap<u32, Vec<u32>>,
     /// Why each blocked action is blocked.
@@ -28,8 +27,6 @@ pub struct Safeguards {
     pub(super) reasons: Vec<String>,
     /// What would make a better plan than blocking does.
     pub(super) revisions: Revisions,
-    /// Whether the caller can also make those revisions that [`Model::revised_input`] cannot express.
-    pub(super) makes_all_revisions: bool,
     /// The limits for which migrations compete.
     pub(super) pools: Vec<Pool>,
     pub(super) cycles: Vec<Vec<Action>>,
@@ -42,17 +39,12 @@ pub struct Safeguards {
 }
 
 impl Model {
-    /// Like [`Model::decide_compact`], with the orderings and safeguards that the execution of the graph needs. This is
-    /// one step of [`plan_transition`](crate::plan_transition), which new programs should call instead.
-    pub fn decide_for_execution(&mut self) -> (CompactGraph, Safeguards) {
-        self.decide_with_safeguards(false)
-    }
-
-    pub(super) fn decide_with_safeguards(&mut self, makes_all_revisions: bool) -> (CompactGraph, Safeguards) {
+    /// Like [`Model::decide_compact`], with the orderings and safeguards that the execution of the graph needs.
+    pub(super) fn decide_with_safeguards(&mut self) -> (CompactGraph, Safeguards) {
         let mut graph = self.decide_compact();
         let unprobed = Unprobed::of(self, &graph);
         let uncertain = uncertain_without_quorum(self);
-        let mut safeguards = Safeguards { makes_all_revisions, ..Safeguards::default() };
+        let mut safeguards = Safeguards::default();
         for step in &graph.steps {
             let a = action_of(step);
             safeguards.stop_after_notifications(self, a);
@@ -108,14 +100,9 @@ impl Model {
 }
 
 impl Safeguards {
-    /// Why actions are blocked, as text for an administrator.
-    pub fn reasons(&self) -> impl Iterator<Item = &str> {
-        self.reasons.iter().map(String::as_str)
-    }
-
     /// Also leaves out what depends on the unfinished actions of earlier transitions ([CT-5.16]), and on those that are
     /// pending in the status. `model` has decided `graph` and these safeguards.
-    pub fn withhold(&mut self, model: &Model, graph: &CompactGraph, unfinished: &[Action]) {
+    pub(super) fn withhold(&mut self, model: &Model, graph: &CompactGraph, unfinished: &[Action]) {
         let pending = super::withhold::pending_actions(model).into_iter();
         self.pending = pending
             .map(|it| {
@@ -129,13 +116,8 @@ impl Safeguards {
         }
     }
 
-    /// The pending actions that [`withhold`](Self::withhold) has found, as operation keys with nodes.
-    pub fn pending(&self) -> impl Iterator<Item = &str> {
-        self.pending.iter().map(String::as_str)
-    }
-
     /// Removes the blocked and withheld actions from the graph, and all that wait for them.
-    pub fn apply(&self, graph: &mut CompactGraph) {
+    pub(super) fn apply(&self, graph: &mut CompactGraph) {
         let blocked: BTreeSet<u32> = self.blocked.keys().map(|a| a.number()).collect();
         graph.steps.retain(|step| ![&blocked, &self.withheld].iter().any(|it| it.contains(&step.action.element.id)));
         graph.others.clear();
@@ -149,10 +131,8 @@ impl Safeguards {
 
     /// Asks for a revision, and blocks an action in case there is none, or it does not help.
     pub(super) fn revise(&mut self, revision: Revision, a: ActionIx, reason: String) {
-        if self.makes_all_revisions || !matches!(revision, Revision::Restart(..)) {
-            self.revisions.insert(revision, reason.clone());
-            self.blocked.insert(a, reason);
-        }
+        self.revisions.insert(revision, reason.clone());
+        self.blocked.insert(a, reason);
     }
 
     fn add_inputs(&mut self, graph: &mut CompactGraph) {

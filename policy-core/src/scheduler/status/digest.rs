@@ -9,13 +9,13 @@ use crate::scheduler::placement::hashing::table_order;
 use cib_core::rules::compare_versions;
 use std::cmp::Ordering;
 
-pub use crate::scheduler::model::caches::{Match, Record};
+pub(crate) use crate::scheduler::model::caches::{Match, Record};
 
 /// Parameters that are filtered for a digest: names and values, sorted by name.
 type Parameters = Vec<(Symbol, Symbol)>;
 
 /// Whether a connection's address is the host of its container [ST-19.8].
-pub fn needs_host_address(m: &mut Model, r: ResourceIx) -> bool {
+pub(crate) fn needs_host_address(m: &mut Model, r: ResourceIx) -> bool {
     if !m[r].is(ResourceFlags::REMOTE_CONNECTION) {
         return false;
     }
@@ -24,7 +24,7 @@ pub fn needs_host_address(m: &mut Model, r: ResourceIx) -> bool {
 }
 
 /// The name to use for a connection's address, if it is the host of its container and that is known.
-pub fn host_address(m: &mut Model, r: ResourceIx) -> Option<Symbol> {
+pub(crate) fn host_address(m: &mut Model, r: ResourceIx) -> Option<Symbol> {
     if !needs_host_address(m, r) {
         return None;
     }
@@ -91,7 +91,7 @@ fn cached_hash(m: &mut Model, parameters: Parameters) -> String {
 }
 
 /// The digest of pairs of names and values [ST-16.2].
-pub fn hash_text<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> String {
+pub(crate) fn hash_text<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> String {
     cib_core::patch::digest::operation("parameters", pairs)
 }
 
@@ -246,7 +246,7 @@ fn record(m: &mut Model, r: ResourceIx, task: Task, interval_ms: u32, node: Node
 
 /// Compares an entry with the configuration [ST-16.5]. The first entry of an operation decides which parameters are
 /// compared.
-pub fn compare(m: &mut Model, r: ResourceIx, node: NodeIx, entry: EntryIx) -> Match {
+pub(crate) fn compare(m: &mut Model, r: ResourceIx, node: NodeIx, entry: EntryIx) -> Match {
     let e = m[entry].clone();
     let Some(task) = e.task else { return Match::Unknown };
     let key = (r, task, e.interval_ms, node);
@@ -270,7 +270,7 @@ pub fn compare(m: &mut Model, r: ResourceIx, node: NodeIx, entry: EntryIx) -> Ma
 
 /// Whether only private parameters differ: the entry's digest without them is equal [ST-16.7]. After [`compare`].
 #[must_use]
-pub fn only_private_changed(m: &Model, r: ResourceIx, node: NodeIx, entry: EntryIx) -> bool {
+pub(crate) fn only_private_changed(m: &Model, r: ResourceIx, node: NodeIx, entry: EntryIx) -> bool {
     let e = &m[entry];
     let (Some(task), Some(recorded)) = (e.task, e.secure_digest) else { return false };
     let known = m.digests.get(&(r, task, e.interval_ms, node)).and_then(|known| known.secure.as_deref());
@@ -278,7 +278,7 @@ pub fn only_private_changed(m: &Model, r: ResourceIx, node: NodeIx, entry: Entry
 }
 
 /// The digests of a fence device's unfencing of a node [ST-16.9]: over all parameters, and without private ones.
-pub fn of_unfencing(m: &mut Model, device: ResourceIx, node: NodeIx) -> (String, String) {
+pub(crate) fn of_unfencing(m: &mut Model, device: ResourceIx, node: NodeIx) -> (String, String) {
     let task = Task::parse("stonith-on", &mut m.symbols);
     let (parameters, _) = all_parameters(m, device, task, 0, node);
     let secure = secure(m, device, node, &parameters, None);

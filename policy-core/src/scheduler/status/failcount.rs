@@ -5,7 +5,7 @@ use crate::scheduler::model::{EntryIx, Model, NodeIx, OpIx, ResourceFlags, Resou
 use cib_core::rules::parse_integer;
 use rustc_hash::FxHashMap;
 
-pub use crate::scheduler::model::caches::FailCounts;
+pub(crate) use crate::scheduler::model::caches::FailCounts;
 
 impl FailCounts {
     fn of(m: &Model, node: NodeIx) -> Self {
@@ -75,7 +75,7 @@ fn matches(pattern: &str, text: &str) -> bool {
 ///
 /// `effective` ignores expired failures; `with_launched` includes resources that run inside this one. `context` is the
 /// history entry that is being evaluated.
-pub fn fail_count(
+pub(crate) fn fail_count(
     m: &mut Model,
     r: ResourceIx,
     node: NodeIx,
@@ -141,7 +141,7 @@ fn raw(m: &mut Model, r: ResourceIx, node: NodeIx) -> (Score, i64) {
 
 /// Whether an operation with an explicit `on-fail=block` has failed, so that expiry must not hide it [ST-15.3].
 #[must_use]
-pub fn blocked_by_failure(m: &Model, r: ResourceIx, node: NodeIx, context: Option<EntryIx>) -> bool {
+pub(crate) fn blocked_by_failure(m: &Model, r: ResourceIx, node: NodeIx, context: Option<EntryIx>) -> bool {
     let base = base_name(m.id(r));
     let Some(base_symbol) = m.symbols.find(base) else { return false };
     let candidates: Vec<OpIx> = m[r].ops().filter(|&op| m[op].on_fail.is_some_and(|v| m.text(v) == "block")).collect();

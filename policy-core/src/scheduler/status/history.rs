@@ -66,7 +66,7 @@ fn shutdown_lock(m: &mut Model, history: HistoryIx, r: ResourceIx, node: NodeIx)
 
 /// Positions of the last start and the last stop among sorted entries [ST-12.1].
 #[must_use]
-pub fn start_and_stop(m: &Model, sorted: &[EntryIx]) -> (Option<usize>, Option<usize>) {
+pub(crate) fn start_and_stop(m: &Model, sorted: &[EntryIx]) -> (Option<usize>, Option<usize>) {
     let (mut start, mut stop, mut implied_monitor, mut implied_clone) = (None, None, None, None);
     for (at, &e) in sorted.iter().enumerate() {
         let e = &m[e];

@@ -1,6 +1,6 @@
 //! Reads the status section of the CIB: node states, operation history, failures.
 //!
-//! [`unpack`] reads first the tickets and the states of cluster nodes, and then the histories. That takes several
+//! `unpack` reads first the tickets and the states of cluster nodes, and then the histories. That takes several
 //! passes, until no further node can be read, because the history of a host decides about its guests [ST-7]. Histories
 //! are parsed once into [`crate::scheduler::model::History`] and [`crate::scheduler::model::Entry`]; later passes do
 //! not need the document.
@@ -19,10 +19,10 @@ mod passes;
 mod read;
 mod remote;
 
+pub(crate) use failcount::fail_count;
 pub(crate) use failcount::has_fail_counts;
-pub use failcount::{FailCounts, blocked_by_failure, fail_count};
 pub(crate) use find::primitive_of_replica;
-pub use history::{active_range, start_and_stop};
+pub use history::active_range;
 
 pub(super) use migration::{has_lost_migration_target, may_not_be_running};
 pub(crate) use remote::{DOWN_SINCE, awaits_maintenance, is_unseen};
@@ -50,7 +50,7 @@ pub(crate) struct Status<'d> {
 }
 
 /// Reads the status section.
-pub fn unpack(m: &mut Model, cib: &Document) {
+pub(crate) fn unpack(m: &mut Model, cib: &Document) {
     let mut status = Status { cib, states: Vec::new(), sorted: Vec::new(), containers_to_stop: Vec::new() };
     let Some(section) = crate::scheduler::config::section(cib, "status") else { return passes::close(m, &mut status) };
     // Nearly all elements of the status are histories or their entries.

@@ -33,7 +33,7 @@ pub(super) fn tickets(m: &mut Model, cib: &Document, section: Element) {
 
 impl Model {
     /// The ticket with this id, which is created as not granted if it is not known [IN-15.5].
-    pub fn ticket(&mut self, id: Symbol) -> TicketIx {
+    pub(crate) fn ticket(&mut self, id: Symbol) -> TicketIx {
         if let Some(at) = self.tickets.iter().position(|t| t.id == id) {
             return TicketIx::new(at);
         }
@@ -79,7 +79,7 @@ pub(super) fn unpack(m: &mut Model, status: &Status<'_>, state: &NodeState) {
 impl Model {
     /// Whether an attribute of the node asks for its shutdown [ST-5.2].
     #[must_use]
-    pub fn shutdown_requested(&self, node: NodeIx) -> bool {
+    pub(crate) fn shutdown_requested(&self, node: NodeIx) -> bool {
         self.attribute(node, sym::SHUTDOWN).is_some_and(|v| v != "0")
     }
 }

@@ -6,7 +6,7 @@ use std::cmp::Ordering;
 
 /// Which of two entries is older, as far as known [ST-9.1]. Not transitive in corner cases.
 #[must_use]
-pub fn compare(m: &Model, a: &Entry, b: &Entry) -> Ordering {
+pub(crate) fn compare(m: &Model, a: &Entry, b: &Entry) -> Ordering {
     let same_node = match (a.on_node, b.on_node) {
         (Some(x), Some(y)) => x == y || m.text(x).eq_ignore_ascii_case(m.text(y)),
         (None, None) => true,

@@ -170,7 +170,7 @@ impl Model {
 
     /// An attribute of a history entry in `cib`, the document that was read.
     #[must_use]
-    pub fn entry_attribute<'d>(&self, cib: &'d Document, entry: EntryIx, name: &str) -> Option<&'d str> {
+    pub(crate) fn entry_attribute<'d>(&self, cib: &'d Document, entry: EntryIx, name: &str) -> Option<&'d str> {
         cib.attr(self[entry].element, name)
     }
 }

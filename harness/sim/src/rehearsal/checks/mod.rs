@@ -37,7 +37,6 @@ impl Primitive {
     }
 
     fn read(m: &mut Model, index: ResourceIx) -> Primitive {
-        #[allow(deprecated, reason = "this reads the scheduler's model before any decision")]
         let given = policy_core::scheduler::config::parameters(m, index, None);
         let agent = known_agents::name(m, index);
         let defaults = known_agents::DEFAULTS.iter().filter(|it| it.0 == agent).map(|it| (it.1, it.2));
