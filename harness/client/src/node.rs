@@ -5,7 +5,7 @@ use cib_core::cib::{Code, Operation, Request as CibRequest, settings};
 use cib_core::patch::{Ordered, diff_without_version};
 use cib_core::xml::{Document, Limits};
 use harness_drive::cluster::{Answer, AttributeRow, NodeReport, Request};
-use harness_drive::control::{self, About, Client, Question, Reply, Unanswered, socket_path};
+use harness_drive::control::{self, Client, Question, Reply, Unanswered, socket_path};
 use harness_drive::users::groups_of;
 use policy_core::coordinator::attributes::{Request as Change, SyncPoint, Update};
 use policy_core::display::report::DISK_FAILURE;
@@ -56,9 +56,6 @@ pub enum ClientError {
     /// The connection ended, or the answer did not come in time.
     #[error("no answer from the node{}", in_words(.0))]
     Connection(io::Error),
-    /// The node's release does not know the request.
-    #[error("{}", older(.0))]
-    OlderRelease(About),
     /// The request was not carried out, or the reply cannot be used.
     #[error("{0}")]
     Refused(String),
@@ -69,10 +66,6 @@ fn in_words(error: &io::Error) -> String {
         io::ErrorKind::WouldBlock => " in time".to_owned(),
         _ => format!(": {error}"),
     }
-}
-
-fn older(about: &About) -> String {
-    Unanswered::Older { about: about.clone() }.to_string()
 }
 
 impl ClientError {
@@ -95,7 +88,7 @@ impl ClientError {
             ClientError::NotRunning { .. } | ClientError::Denied { .. } => Code::Enotconn,
             ClientError::Connection(error) if error.kind() == io::ErrorKind::WouldBlock => Code::Etime,
             ClientError::Connection(_) => Code::Ecomm,
-            ClientError::OlderRelease(_) | ClientError::Refused(_) => Code::Eopnotsupp,
+            ClientError::Refused(_) => Code::Eopnotsupp,
         }
     }
 }
@@ -154,9 +147,7 @@ impl NodeClient {
         let mut client = self.clone().with_timeout(timeout).client()?;
         client.inquire(question).map_err(|error| match error {
             Unanswered::Connection(error) => ClientError::broken(error),
-            Unanswered::Older { about } => ClientError::OlderRelease(about),
-            Unanswered::Refused { reason } => ClientError::Refused(reason),
-            other => ClientError::Connection(io::Error::other(other)),
+            refusal => ClientError::Refused(refusal.to_string()),
         })
     }
 
@@ -188,12 +179,8 @@ impl NodeClient {
                 other => others.push(other),
             }
         }
-        let alone = |(resource, node)| self.submit(Request::CleanUp { resource, node });
         for some in histories.chunks(Question::HISTORIES) {
-            match self.inquire(Question::CleanUp { histories: some.to_vec() }) {
-                Err(ClientError::OlderRelease(_)) => some.iter().cloned().try_for_each(alone)?,
-                reply => drop(reply?),
-            }
+            self.inquire(Question::CleanUp { histories: some.to_vec() })?;
         }
         others.into_iter().try_for_each(|request| self.submit(request))
     }
@@ -307,16 +294,10 @@ impl NodeClient {
         Ok(result)
     }
 
-    /// Sets a transient attribute, with the oldest request that can say it, so that agents also work with a node that
-    /// is not upgraded yet.
+    /// Sets a transient attribute.
     pub fn update(&self, update: Update, until: Option<SyncPoint>) -> Result<(), ClientError> {
         if until.is_some() || update.set_delay || update.utilization || update.set.is_some() {
-            match self.inquire(Question::ChangeAttributes { request: Change::Update(vec![update.clone()]), until }) {
-                Err(ClientError::OlderRelease(about)) if !update.utilization => {
-                    eprintln!("Only the value is set: {}", older(&about))
-                }
-                answer => return answer.map(drop),
-            }
+            return self.inquire(Question::ChangeAttributes { request: Change::Update(vec![update]), until }).map(drop);
         }
         let Update { node, name, value, delay_ms, private, .. } = update;
         if private {

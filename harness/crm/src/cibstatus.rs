@@ -162,7 +162,7 @@ fn task_of<'w>(cib: &Document, resource: &str, operation: &'w str) -> Option<(&'
         None if operation == "monitor" => (operation, intervals.find(|&ms| ms > 0).unwrap_or(0)),
         None => (operation, 0),
         Some((task, text)) => {
-            // Earlier releases took milliseconds.
+            // A number from 1000 on means milliseconds, unless a monitor has that interval in seconds.
             let (ms, number) = (parse_milliseconds(text).ok()?, text.parse::<i64>().ok());
             (task, number.filter(|&number| number >= 1000 && !intervals.any(|known| known == ms)).unwrap_or(ms))
         }

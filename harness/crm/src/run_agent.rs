@@ -54,7 +54,6 @@ pub(super) fn maintenance_action(session: &mut Session, arguments: &[String]) ->
     if !places.is_empty() && !is_checked {
         let others = places.into_iter().map(|(node, _)| node).collect::<Vec<_>>().join(", ");
         let seen = format!("the cluster has last seen {id} running on {others}");
-        // Earlier releases allow it while the whole cluster is in maintenance mode.
         if may_start && !is_cluster_in_maintenance && !session.has_force_option() {
             return fail(format!("{seen}: make sure that it may run here, and use `crm --force`"));
         }

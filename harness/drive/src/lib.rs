@@ -41,7 +41,7 @@ cfg_select! {
         pub use net::{transport, udp as ring_udp};
         #[doc(hidden)]
         pub use {
-            member::{event_loop, event_loop as turn, keys, queues},
+            member::{event_loop, keys, queues},
             os::{locked, threads},
         };
     }
@@ -52,7 +52,6 @@ cfg_select! {
         #[doc(hidden)]
         pub mod certificates;
         pub mod cluster;
-        mod compat;
         pub mod control;
         pub mod device;
         #[doc(hidden)]
@@ -60,6 +59,7 @@ cfg_select! {
         pub mod node;
         #[doc(hidden)]
         pub mod pacemaker;
+        mod release;
         pub mod remote;
         #[doc(hidden)]
         pub mod supervisor;
@@ -67,9 +67,9 @@ cfg_select! {
         pub use member::control_handler as desk;
         pub use node::Embedded;
         pub use os::watchdog;
+        pub use release::Outdated;
         #[doc(hidden)]
         pub use {
-            compat::guard,
             net::invitation,
             os::{calendar, names, notify, priority, users},
         };

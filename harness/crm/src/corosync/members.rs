@@ -74,7 +74,7 @@ pub(crate) fn diff_file(session: &mut Session, arguments: &[String]) -> Result {
 /// The files that have come, by node and this one's first; and why the others have not.
 fn files(round: Responses) -> (Vec<(String, Content)>, Result) {
     let mut missing: Vec<String> = round.absent.iter().map(|node| format!("{node} is not in the ring")).collect();
-    missing.extend(round.older.iter().map(|node| format!("{node} runs an older release, or only a ring member")));
+    missing.extend(round.older.iter().map(|node| format!("{node} runs only a ring member")));
     let mut files = Vec::new();
     for (node, found) in round.by_name {
         match found {

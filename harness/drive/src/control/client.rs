@@ -1,7 +1,9 @@
 //! A tool's side of the control socket.
 
+use super::question::UNNAMED;
 use super::{About, Answer, Question, Reply, Request, line};
-use crate::cluster;
+use crate::{Outdated, cluster};
+use harness_node::admin;
 use std::io::{self, BufRead, BufReader, Write};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
@@ -12,7 +14,7 @@ use thiserror::Error;
 /// within this time.
 const RESTART: Duration = Duration::from_secs(2);
 
-/// A tool's side of the socket. The node may run any release.
+/// A tool's side of the socket.
 pub struct Client {
     stream: BufReader<UnixStream>,
 }
@@ -30,6 +32,9 @@ pub enum Unanswered {
         /// What runs there.
         about: About,
     },
+    /// The node does not know the question, and its release is no longer supported.
+    #[error(transparent)]
+    Outdated(#[from] Outdated),
     /// The node refused.
     #[error("{reason}")]
     Refused {
@@ -84,7 +89,7 @@ impl Client {
     /// Asks any question, also one that only later releases know, and waits for the answer.
     ///
     /// # Errors
-    /// [`Unanswered::Older`] if the node must be upgraded first; the others if it refused or gave no answer.
+    /// The node must be upgraded first, has refused, or gave no answer.
     pub fn inquire(&mut self, question: Question) -> Result<Reply, Unanswered> {
         if let Question::Request(request) = question {
             return Ok(Reply::Answer(self.ask(request)?));
@@ -93,11 +98,30 @@ impl Client {
         self.understood()
     }
 
+    /// Sends an admin RPC to these members, or to all if none is named. Only root on a member may. Returns `None` if
+    /// the node is too busy or has ended.
+    ///
+    /// # Errors
+    /// As [`inquire`](Client::inquire), or a path is not UTF-8.
+    pub fn admin(&mut self, nodes: &[String], request: admin::Request) -> Result<Option<admin::Responses>, Unanswered> {
+        if let admin::Request::Fetch { path: Some(path) } | admin::Request::Put { path, .. } = &request {
+            line::check_path(path)?;
+        }
+        match self.inquire(Question::Errand { nodes: nodes.to_vec(), errand: request })? {
+            Reply::Errand(responses) => Ok(Some(responses)),
+            _ => Ok(None),
+        }
+    }
+
     /// Reads the reply to a question that not every release knows.
     pub(super) fn understood(&mut self) -> Result<Reply, Unanswered> {
         match self.next_reply()? {
-            Reply::Answer(line::OTHER_VERSION) => Err(Unanswered::Older { about: self.first_release()? }),
-            Reply::Unknown { .. } => Err(Unanswered::Older { about: self.about()? }),
+            Reply::Answer(line::OTHER_VERSION) => Err(Outdated::new(UNNAMED).into()),
+            Reply::Unknown { .. } => {
+                let about = self.about()?;
+                Outdated::check(about.name(), &about.release)?;
+                Err(Unanswered::Older { about })
+            }
             Reply::Answer(Answer::Cluster(cluster::Answer::Refused { reason })) | Reply::Refused { reason } => {
                 Err(Unanswered::Refused { reason })
             }
@@ -105,7 +129,7 @@ impl Client {
         }
     }
 
-    /// The release that the node runs, and the formats it knows. Works with nodes of every release.
+    /// The release that the node runs, and the formats it knows.
     ///
     /// # Errors
     /// If the connection ends or the other side speaks another protocol.
@@ -113,18 +137,9 @@ impl Client {
         self.send(&line::of_question(Question::About))?;
         match self.next_reply()? {
             Reply::About(about) => Ok(about),
-            Reply::Answer(line::OTHER_VERSION) => self.first_release(),
+            Reply::Answer(line::OTHER_VERSION) => Err(io::Error::other(Outdated::new(UNNAMED))),
             _ => Err(unexpected()),
         }
-    }
-
-    /// The first release does not name itself, but a whole node of it gives its name.
-    fn first_release(&mut self) -> io::Result<About> {
-        let node = match self.ask(Request::Cluster(cluster::Request::Status))? {
-            Answer::Cluster(cluster::Answer::Status(report)) => Some(report.name),
-            _ => None,
-        };
-        Ok(About::first(node))
     }
 
     /// The next line, for watchers.
@@ -140,7 +155,6 @@ impl Client {
 
     pub(super) fn send(&mut self, line: &[u8]) -> io::Result<()> {
         if line.len() > line::LIMIT {
-            // A node of the first release would hang up without saying why.
             let text =
                 format!("the request has {} MiB, but a node accepts at most {}", line.len() >> 20, line::LIMIT >> 20);
             return Err(io::Error::new(io::ErrorKind::FileTooLarge, text));

@@ -5,6 +5,7 @@ use crate::cluster;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use std::io;
+use std::path::Path;
 
 /// Longest line that a node reads.
 pub(crate) const LIMIT: usize = 64 * 1024 * 1024;
@@ -13,8 +14,7 @@ const TOO_LONG: &str = "the request is too long: a node accepts at most 64 MiB";
 pub(crate) const TOO_MANY: &str = "too many tools are connected to this node: try again later";
 /// The newest format.
 pub(super) const NEWEST: u32 = 2;
-/// A node's answer to a known request with an unknown version. This is how the first release answers every newer
-/// question.
+/// A node's answer to a known request with an unknown version.
 pub(super) const OTHER_VERSION: Answer = Answer::Error(3);
 
 #[derive(Serialize, Deserialize)]
@@ -33,7 +33,7 @@ struct ReplyLine<T> {
 #[derive(Serialize)]
 struct OutgoingQuestion {
     version: u32,
-    /// A request that the first release knows, only there because it would hang up without one.
+    /// The format has it in every line. Nodes ignore it.
     request: Request,
     question: Question,
 }
@@ -48,6 +48,12 @@ fn line(value: &impl Serialize) -> Vec<u8> {
     let mut line = serde_json::to_vec(value).expect("made of texts, numbers and maps by text");
     line.push(b'\n');
     line
+}
+
+/// Checks that a path can be part of a line.
+pub(crate) fn check_path(path: &Path) -> io::Result<()> {
+    let invalid = || io::Error::new(io::ErrorKind::InvalidData, "path contains invalid UTF-8 characters");
+    path.to_str().map(drop).ok_or_else(invalid)
 }
 
 /// A line of a tool or a node as text, to be sent some other way than over the socket.

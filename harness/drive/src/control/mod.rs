@@ -11,21 +11,18 @@
 //!
 //! # Releases
 //!
-//! A tool and its node may run different releases. **Format 1** is the format of the first release: [`Request`],
-//! [`Answer`] and the types in them. Every node answers it, every tool can read the answers, and it never changes:
-//! `format1.txt` holds its lines.
+//! A tool and its node may run different releases. **Format 1** consists of [`Request`], [`Answer`] and the types in
+//! them. It never changes: `format1.txt` holds its lines.
 //!
-//! Everything later is a [`Question`] with a [`Reply`]. Its lines hold a request that the first release knows, with a
-//! version that it does not know. So that release answers with an error instead of hanging up:
+//! Everything else is a [`Question`] with a [`Reply`]. Its line also holds a request of format 1, which is ignored:
 //!
 //! ```text
 //! {"version":2,"request":"quorum","question":"about"}
-//! {"version":2,"answer":{"about":{"node":"n1","release":"0.2.0","formats":{"control":2}}}}
-//! {"version":1,"answer":{"error":3}}                               (the first release)
+//! {"version":2,"answer":{"about":{"node":"n1","release":"0.6.0","formats":{"control":2}}}}
 //! {"version":2,"answer":{"unknown":{"reason":"unknown variant ..."}}}   (a release that does not know this question)
 //! ```
 //!
-//! [`Client::inquire`] turns the last two into one error, which names the node and its release and says that it has to
+//! [`Client::inquire`] turns the last line into an error, which names the node and its release and says that it has to
 //! be upgraded first. So tools need not check versions themselves.
 //!
 //! # To add a request
@@ -47,13 +44,11 @@ mod server;
 
 use std::path::PathBuf;
 
-pub use crate::compat::errand;
 pub use client::{Client, Unanswered};
 pub use messages::{
     Answer, Event, GroupRow, LinkReport, LinkRow, MapName, NodeRow, QuorumReport, QuorumRow, Request, TypedValue,
     VoteReport,
 };
-pub(crate) use question::FIRST_RELEASE;
 pub use question::{About, Question, Reply};
 pub use server::Server;
 pub(super) use server::listen;

@@ -1,13 +1,10 @@
 //! Questions of tools beyond the first format, and the replies to them. For how to add one, see the
 //! [module's documentation](super).
 
-#![allow(deprecated, reason = "admin RPC keeps its released form on the socket")]
-
-use super::errand::{Errand, Round};
 use super::{Answer, Request, line};
 use crate::cluster;
 use harness_node::upgrade::Status;
-use harness_node::{FencingQuestion, FencingReply, RecordPart, RecordQuestion};
+use harness_node::{FencingQuestion, FencingReply, RecordPart, RecordQuestion, admin};
 use policy_core::coordinator::attributes::{self, SyncPoint};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -37,7 +34,7 @@ pub enum Question {
         /// The members by name; all if there are none.
         nodes: Vec<String>,
         /// What to do.
-        errand: Errand,
+        errand: admin::Request,
     },
     /// One part of the journal or of other records of a node. Only for users who may see the whole configuration.
     Record {
@@ -87,7 +84,7 @@ pub enum Reply {
     /// confirm.
     Upgrade(Status),
     /// The reply to [`Question::Errand`].
-    Errand(Round),
+    Errand(admin::Responses),
     /// The reply to [`Question::Record`].
     Record(RecordPart),
     /// The reply to [`Question::SetPrivateAttribute`] and [`Question::ChangeAttributes`]: the change is on its way to
@@ -145,8 +142,8 @@ pub struct About {
     pub hosts: BTreeMap<String, String>,
 }
 
-/// The release that does not name itself.
-pub(crate) const FIRST_RELEASE: &str = "0.1.0";
+/// What messages call a node whose name is not known.
+pub(super) const UNNAMED: &str = "the node at this socket";
 
 impl About {
     /// Describes this program, running as this node.
@@ -156,14 +153,8 @@ impl About {
         About { node, release, formats: formats.into(), ..About::default() }
     }
 
-    /// Describes the first release, which does not name itself.
-    pub(super) fn first(node: Option<String>) -> About {
-        let formats = [("control".to_owned(), 1)].into();
-        About { node, release: FIRST_RELEASE.to_owned(), formats, ..About::default() }
-    }
-
     /// A name for messages.
     pub(super) fn name(&self) -> &str {
-        self.node.as_deref().unwrap_or("the node at this socket")
+        self.node.as_deref().unwrap_or(UNNAMED)
     }
 }

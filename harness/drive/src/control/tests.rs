@@ -4,7 +4,9 @@ use super::line::{self, Lines};
 use super::*;
 use crate::cluster;
 use harness_node::admin;
+use serde_json::json;
 use std::io::{BufRead, BufReader, Write};
+use std::os::unix::ffi::OsStringExt;
 use std::os::unix::net::{UnixListener, UnixStream};
 
 use std::collections::BTreeSet;
@@ -13,16 +15,8 @@ use std::collections::BTreeSet;
 fn again(golden: &str) -> String {
     let line = format!("{golden}\n").into_bytes();
     let line = match golden.contains(r#","request":"#) {
-        true => line::of_question(match line::question(&line).unwrap() {
-            Question::Errand { nodes, errand } => {
-                Question::Errand { nodes, errand: admin::Request::try_from(errand).unwrap().try_into().unwrap() }
-            }
-            question => question,
-        }),
-        false => line::of_reply(match line::reply(&line).unwrap() {
-            Reply::Errand(round) => Reply::Errand(admin::Responses::try_from(round).unwrap().try_into().unwrap()),
-            reply => reply,
-        }),
+        true => line::of_question(line::question(&line).unwrap()),
+        false => line::of_reply(line::reply(&line).unwrap()),
     };
     line::text(line).trim_end().to_owned()
 }
@@ -52,7 +46,15 @@ fn every_request_and_answer_of_format_1_is_as_it_was_released() {
 
 #[test]
 fn what_came_later_is_as_it_was_released() {
-    lines(include_str!("later.txt")).for_each(|golden| assert_eq!(again(golden), golden));
+    let value = |line: &str| line.parse::<serde_json::Value>().unwrap();
+    for golden in lines(include_str!("later.txt")) {
+        if golden.contains(r#""file":{"#) {
+            // The fields of a file are written in alphabetical order, and read by name.
+            assert_eq!(value(&again(golden)), value(golden));
+        } else {
+            assert_eq!(again(golden), golden);
+        }
+    }
 }
 
 #[test]
@@ -99,7 +101,7 @@ fn hexadecimal_digits_are_bytes() {
 }
 
 /// A node that answers each line by a function of its text; `None` hangs up.
-fn node_that(answers: impl Fn(&str) -> Option<&'static str> + Send + 'static) -> (tempfile::TempDir, Client) {
+fn node_that(answers: impl Fn(&str) -> Option<String> + Send + 'static) -> (tempfile::TempDir, Client) {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("control.sock");
     let listener = UnixListener::bind(&path).unwrap();
@@ -116,33 +118,37 @@ fn node_that(answers: impl Fn(&str) -> Option<&'static str> + Send + 'static) ->
 }
 
 #[test]
-fn a_node_of_the_first_release_is_named_with_what_it_cannot_do() {
-    // It answers a request that it knows in another version, and hangs up on all else that it does not know.
-    let (_directory, mut client) = node_that(|line| match line {
-        r#"{"version":2,"request":"quorum","question":"about"}"# => Some(r#"{"version":1,"answer":{"error":3}}"#),
-        r#"{"version":1,"request":{"cluster":"status"}}"# => {
-            lines(include_str!("format1.txt")).find(|l| l.contains(r#""status":{"#))
-        }
-        _ => None,
-    });
-    let error = client.inquire(Question::About).unwrap_err();
-    let text = "n1 runs Metronome 0.1.0, which cannot do this yet. Upgrade that node first";
-    assert_eq!(error.to_string(), text);
-    assert_eq!(client.about().unwrap().formats["control"], 1);
+fn a_node_that_knows_only_format_1_is_refused() {
+    let (_directory, mut client) = node_that(|_| Some(r#"{"version":1,"answer":{"error":3}}"#.to_owned()));
+    let text = "the node at this socket runs an old release of Metronome: upgrade it to 0.6.0 first";
+    assert_eq!(client.inquire(Question::Upgrade).unwrap_err().to_string(), text);
+    assert_eq!(client.about().unwrap_err().to_string(), text);
 }
 
 #[test]
-fn a_node_of_a_release_between_is_named_with_what_it_cannot_do() {
-    let (_directory, mut client) = node_that(|line| match line.contains("about") {
-        true => Some(
-            r#"{"version":2,"answer":{"about":{"node":"n2","release":"0.3.0","formats":{"control":2},"moons":2}}}"#,
-        ),
-        false => Some(r#"{"version":2,"answer":{"unknown":{"reason":"unknown variant `weather`"}}}"#),
-    });
-    // As a later release would ask.
-    client.send(b"{\"version\":2,\"request\":\"quorum\",\"question\":\"weather\"}\n").unwrap();
-    let error = client.understood().unwrap_err();
-    assert!(error.to_string().starts_with("n2 runs Metronome 0.3.0,"), "{error}");
+fn a_node_that_does_not_know_a_question_is_named_with_its_release() {
+    for (release, advice) in
+        [("0.5.0", ": upgrade it to 0.6.0 first"), ("0.6.0", ", which cannot do this yet. Upgrade that node first")]
+    {
+        let (_directory, mut client) = node_that(move |line| {
+            let answer = match line.contains("about") {
+                true => json!({"about": {"node": "n2", "release": release, "formats": {"control": 2}, "moons": 2}}),
+                false => json!({"unknown": {"reason": "unknown variant `weather`"}}),
+            };
+            Some(json!({"version": 2, "answer": answer}).to_string())
+        });
+        // As a later release would ask.
+        client.send(b"{\"version\":2,\"request\":\"quorum\",\"question\":\"weather\"}\n").unwrap();
+        assert_eq!(client.understood().unwrap_err().to_string(), format!("n2 runs Metronome {release}{advice}"));
+    }
+}
+
+#[test]
+fn a_path_that_is_not_utf_8_is_not_sent() {
+    let (_directory, mut client) = node_that(|_| None);
+    let path = Some(std::ffi::OsString::from_vec(vec![b'/', 0xff]).into());
+    let error = client.admin(&[], admin::Request::Fetch { path }).unwrap_err();
+    assert!(error.to_string().ends_with("invalid UTF-8 characters"), "{error}");
 }
 
 #[test]

@@ -26,7 +26,6 @@ pub struct Desk {
     map: Cmap,
     /// Counters as they were when a tool reset them.
     reset: Cmap,
-    reopen_logs: bool,
     /// The last pauses in which the ring was not served, newest first: when, in milliseconds since 1970, and how many
     /// milliseconds.
     pauses: VecDeque<(u64, f32)>,
@@ -93,7 +92,6 @@ impl Desk {
             config,
             map,
             reset: Cmap::default(),
-            reopen_logs: false,
             pauses: VecDeque::new(),
             longest: Cmap::default(),
             connected: BTreeMap::new(),
@@ -148,11 +146,6 @@ impl Desk {
         if let Some(kept) = &mut self.for_clients {
             kept.extend(changes);
         }
-    }
-
-    /// Whether a tool has asked to reopen log files since the last call.
-    pub fn take_reopen_logs(&mut self) -> bool {
-        std::mem::take(&mut self.reopen_logs)
     }
 
     /// Replaces the configuration, as after a reload.
@@ -229,10 +222,7 @@ impl Desk {
                 member.with_control(|control| control.reload());
                 Answer::Ok
             }
-            Request::ReopenLogs => {
-                self.reopen_logs = true;
-                Answer::Ok
-            }
+            Request::ReopenLogs => Answer::Ok,
             Request::Kill { node } => {
                 let joined = self.map.get_str(&format!("runtime.members.{node}.status")) == Some("joined");
                 answer(member.with_control(|control| control.kill(NodeId(node), KILL_REASON, joined)))

@@ -7,9 +7,9 @@
 use crate::sys::Waker;
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::{self, TryRecvError};
-use std::sync::{Arc, Mutex, PoisonError};
 use totem_core::member::Output;
 
 /// How many bytes of messages may wait for the services before the ring stops listening.
@@ -48,8 +48,7 @@ impl Drop for WakeOnDrop {
 
 /// The ring's end. Its descriptor is readable when commands may wait, and once when all senders are dropped.
 pub struct Ordered<T> {
-    /// Only its owner takes from it. Threads may share released types that have one, so it needs a lock.
-    queue: Mutex<mpsc::Receiver<T>>,
+    queue: mpsc::Receiver<T>,
     woken: Arc<Waker>,
     /// Whether the ring has been woken for the commands that wait.
     notified: Arc<AtomicBool>,
@@ -63,7 +62,7 @@ pub fn orders<T>() -> io::Result<(Orders<T>, Ordered<T>)> {
     let notified = Arc::new(AtomicBool::new(false));
     Ok((
         Orders { queue: give, waker: Arc::new(waker), notified: notified.clone() },
-        Ordered { queue: Mutex::new(take), woken, notified },
+        Ordered { queue: take, woken, notified },
     ))
 }
 
@@ -112,7 +111,7 @@ impl<T> Ordered<T> {
     /// # Errors
     /// None waits, or all senders are dropped.
     pub fn take(&mut self) -> Result<T, TryRecvError> {
-        self.queue.get_mut().unwrap_or_else(PoisonError::into_inner).try_recv()
+        self.queue.try_recv()
     }
 }
 

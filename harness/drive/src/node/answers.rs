@@ -4,7 +4,7 @@ use super::ring_loop::{Command, Ring};
 use super::workers::Workers;
 use super::{Shelf, ToolRequest};
 use crate::cluster::{Answer, AttributeRow, FencingRow, NodeReport, Request};
-use crate::control::{self, About, Question, Reply, Request::Cluster, TRY_AGAIN, line::refusal};
+use crate::control::{About, Question, Reply, Request::Cluster, TRY_AGAIN, line::refusal};
 use cib_core::cib::Request as CibRequest;
 use cib_core::xml::{Document, Limits};
 use harness_node::{Asker, Event, REMOTE_FORMAT, Reply as NodeReply, Request as NodeRequest, RequestError, Services};
@@ -236,8 +236,8 @@ fn about(node: &Services) -> About {
     let mut about = About::here(Some(node.name().to_owned()));
     about.formats.insert("remote".to_owned(), REMOTE_FORMAT);
     for (name, host) in node.remote_hosts() {
-        let release = host.map_or(control::FIRST_RELEASE, |host| &host.release);
-        about.hosts.insert(name.to_owned(), release.to_owned());
+        // A host introduces itself just after it has accepted the connection.
+        about.hosts.extend(host.map(|host| (name.to_owned(), host.release.clone())));
     }
     about
 }

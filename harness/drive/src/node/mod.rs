@@ -38,7 +38,7 @@ pub(crate) use server::{ControlServer, ToolRequest};
 #[doc(hidden)]
 pub use {
     self::drive_supervised as drive_guarded,
-    admin::{ConfFile, Rollback},
+    admin::{ConfFile, Rollback, is_private_file, read_file},
     device::DeviceSlot,
     journal::Journal,
     records::{InputRow, Shelf},

@@ -1,16 +1,12 @@
 //! An encrypted connection between two sides that have the same key. It carries whole messages, in order.
 //!
-//! | format | defined by | a packet of the Noise protocol has |
-//! | --- | --- | --- |
-//! | 1 | commit 4bdb6c3 | a piece of a message |
-//! | 2 | the commit that adds this table | the same, sealed once more |
-//!
 //! The Noise protocol numbers its packets, and each number may seal one content only. A virtual machine that is set
 //! back to a snapshot while it has a connection sends other contents with these numbers before the connection breaks.
 //! So they are sealed inside in a way that allows it (AES-256-GCM-SIV, RFC 8452). The side that connects names the
-//! newest format that it speaks in its part of the handshake. If that is 2 or more, the other one answers with a key. A
-//! program that speaks only format 1 leaves both parts empty, and ignores what is in them.
+//! newest format that it speaks in its part of the handshake. The other one answers with the inner key. A side
+//! that leaves its part empty does not seal inside, and is refused.
 
+use crate::Outdated;
 use crate::transport::random;
 use sha2::{Digest, Sha256};
 use snow::{Builder, StatelessTransportState};
@@ -36,9 +32,9 @@ const PACKET: usize = 65_535;
 /// The size of an authentication tag, of the Noise protocol and inside.
 const TAG: usize = 16;
 /// How many bytes of a message fit into one packet, after the byte that says whether more packets follow.
-const PIECE: usize = PACKET - TAG - 1;
-/// The newest format that this release speaks.
-const NEWEST: u8 = 2;
+const PIECE: usize = PACKET - 2 * TAG - 1;
+/// The format that this release speaks.
+const FORMAT: u8 = 2;
 /// The first byte of a TLS alert. A packet of the handshake is short, so it begins with 0.
 const TLS_ALERT: u8 = 21;
 
@@ -139,7 +135,7 @@ fn read(path: &Path) -> Result<Vec<u8>, KeyError> {
     std::fs::read(path).map_err(file)
 }
 
-fn digest(secret: &[u8]) -> [u8; 32] {
+pub(super) fn digest(secret: &[u8]) -> [u8; 32] {
     Sha256::new().chain_update(b"metronome remote host\0").chain_update(secret).finalize().into()
 }
 
@@ -148,6 +144,8 @@ fn digest(secret: &[u8]) -> [u8; 32] {
 pub(crate) enum HandshakeError {
     #[error("the other side has a different key")]
     OtherKey,
+    #[error("{}", Outdated::new("the other side"))]
+    Outdated,
     #[error("the other side answers with TLS")]
     Tls,
     #[error(transparent)]
@@ -156,7 +154,7 @@ pub(crate) enum HandshakeError {
     Io(#[from] io::Error),
 }
 
-/// Seals the content of packets, in format 2.
+/// Seals the content of packets.
 #[derive(Clone)]
 struct InnerCipher {
     cipher: Siv,
@@ -191,7 +189,7 @@ impl InnerCipher {
 pub(crate) struct Receiver {
     stream: OwnedReadHalf,
     state: Arc<StatelessTransportState>,
-    inner: Option<InnerCipher>,
+    inner: InnerCipher,
     nonce: u64,
 }
 
@@ -199,7 +197,7 @@ pub(crate) struct Receiver {
 pub(crate) struct Sender {
     stream: OwnedWriteHalf,
     state: Arc<StatelessTransportState>,
-    inner: Option<InnerCipher>,
+    inner: InnerCipher,
     nonce: u64,
 }
 
@@ -209,7 +207,7 @@ fn invalid(reason: &'static str) -> io::Error {
 
 /// Makes the connecting side's handshake. If the stream ends without an answer, the other side has another key.
 pub(crate) async fn connect(stream: TcpStream, key: &Key) -> Result<(Sender, Receiver), HandshakeError> {
-    connect_offering(stream, key, &[NEWEST]).await
+    connect_offering(stream, key, &[FORMAT]).await
 }
 
 pub(super) async fn connect_offering(
@@ -230,8 +228,8 @@ pub(super) async fn connect_offering(
         answer => answer?,
     };
     let length = noise.read_message(&answer, &mut buffer).map_err(|_| HandshakeError::OtherKey)?;
-    let inner = buffer[..length].first_chunk().map(|key| InnerCipher::new(key, true));
-    halves(stream, noise, inner)
+    let inner = buffer[..length].first_chunk().ok_or(HandshakeError::Outdated)?;
+    halves(stream, noise, InnerCipher::new(inner, true))
 }
 
 /// Makes the accepting side's handshake. A side with another key gets no answer.
@@ -245,18 +243,20 @@ pub(crate) async fn accept(mut stream: TcpStream, key: &Key) -> Result<(Sender, 
         Some((noise.read_message(&hello, &mut buffer).ok()?, noise))
     };
     let (length, mut noise) = secrets.iter().flatten().find_map(opens).ok_or(HandshakeError::OtherKey)?;
-    let secret = if buffer[..length].first() >= Some(&2) { Some(random()?) } else { None };
-    let answer = secret.as_ref().map_or(&[][..], |secret| secret);
-    let length = noise.write_message(answer, &mut buffer).map_err(|_| HandshakeError::OtherKey)?;
+    if buffer[..length].first() < Some(&FORMAT) {
+        return Err(HandshakeError::Outdated);
+    }
+    let inner = random()?;
+    let length = noise.write_message(&inner, &mut buffer).map_err(|_| HandshakeError::OtherKey)?;
     write_packet(&mut stream, &buffer[..length]).await?;
-    halves(stream, noise, secret.map(|secret| InnerCipher::new(&secret, false)))
+    halves(stream, noise, InnerCipher::new(&inner, false))
 }
 
 fn is_end(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset)
 }
 
-fn builder(secret: &[u8; 32]) -> Builder<'_> {
+pub(super) fn builder(secret: &[u8; 32]) -> Builder<'_> {
     let builder = Builder::new(PATTERN.parse().expect("a known pattern"));
     builder.psk(0, secret).expect("the pattern has one key, at place 0")
 }
@@ -264,7 +264,7 @@ fn builder(secret: &[u8; 32]) -> Builder<'_> {
 fn halves(
     stream: TcpStream,
     noise: snow::HandshakeState,
-    inner: Option<InnerCipher>,
+    inner: InnerCipher,
 ) -> Result<(Sender, Receiver), HandshakeError> {
     stream.set_nodelay(true)?;
     let state = noise.into_stateless_transport_mode().map_err(|_| HandshakeError::OtherKey)?;
@@ -274,14 +274,14 @@ fn halves(
     Ok((sender, Receiver { stream: read, state, inner, nonce: 0 }))
 }
 
-async fn read_packet<S: AsyncReadExt + Unpin>(stream: &mut S) -> io::Result<Vec<u8>> {
+pub(super) async fn read_packet<S: AsyncReadExt + Unpin>(stream: &mut S) -> io::Result<Vec<u8>> {
     let length = stream.read_u16().await?;
     let mut packet = vec![0; length.into()];
     stream.read_exact(&mut packet).await?;
     Ok(packet)
 }
 
-async fn write_packet<S: AsyncWriteExt + Unpin>(stream: &mut S, packet: &[u8]) -> io::Result<()> {
+pub(super) async fn write_packet<S: AsyncWriteExt + Unpin>(stream: &mut S, packet: &[u8]) -> io::Result<()> {
     stream.write_u16(u16::try_from(packet.len()).map_err(|_| invalid("a packet is too long"))?).await?;
     stream.write_all(packet).await
 }
@@ -300,10 +300,7 @@ impl Receiver {
                 .state
                 .read_message(self.nonce, &packet, &mut clear)
                 .map_err(|_| invalid("a packet failed authentication"))?;
-            clear.truncate(length);
-            if let Some(inner) = &self.inner {
-                clear = inner.open(self.nonce, &clear)?;
-            }
+            let clear = self.inner.open(self.nonce, &clear[..length])?;
             self.nonce += 1;
             let (&more, piece) = clear.split_first().ok_or_else(|| invalid("a packet is empty"))?;
             if message.len() + piece.len() > MESSAGE_LIMIT {
@@ -318,12 +315,6 @@ impl Receiver {
 }
 
 impl Sender {
-    /// Whether this connection has format 2.
-    #[cfg(test)]
-    pub(super) fn seals_inside(&self) -> bool {
-        self.inner.is_some()
-    }
-
     /// Sends a message.
     ///
     /// # Errors
@@ -332,15 +323,11 @@ impl Sender {
         if message.len() > MESSAGE_LIMIT {
             return Err(invalid("a message is too long"));
         }
-        let most = if self.inner.is_some() { PIECE - TAG } else { PIECE };
         let mut packet = vec![0; message.len().min(PIECE) + 1 + 2 * TAG];
         let mut rest = message;
         loop {
-            let (piece, left) = rest.split_at(rest.len().min(most));
-            let mut clear = [&[u8::from(!left.is_empty())], piece].concat();
-            if let Some(inner) = &self.inner {
-                clear = inner.seal(self.nonce, &clear)?;
-            }
+            let (piece, left) = rest.split_at(rest.len().min(PIECE));
+            let clear = self.inner.seal(self.nonce, &[&[u8::from(!left.is_empty())], piece].concat())?;
             let length = self
                 .state
                 .write_message(self.nonce, &clear, &mut packet)

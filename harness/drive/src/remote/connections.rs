@@ -2,7 +2,8 @@
 //! node takes them. A host that does not read its messages is disconnected.
 
 use super::channel::{self, HandshakeError, Key, Receiver};
-use super::{Frame, MAX_UNSENT_MESSAGES, NOT_UNDERSTOOD, send_all};
+use super::{Frame, MAX_UNSENT_MESSAGES, send_all};
+use crate::Outdated;
 use crate::cluster::{Answer, Request};
 use crate::control::{self, Question, Reply, line};
 use crate::node::ToolRequest;
@@ -22,6 +23,8 @@ const QUEUE_CAPACITY: usize = 256;
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How many questions of one host's tools are answered at the same time.
 const QUESTIONS: usize = 16;
+/// The answer to a question of a host's tool that cannot be read.
+const NOT_UNDERSTOOD: &str = "not understood";
 
 /// All connections of a node.
 pub(crate) struct Connections {
@@ -179,6 +182,7 @@ async fn run_connection(
     let (sender, receiver) = match tokio::time::timeout(CONNECT_TIMEOUT, attempt).await {
         Ok(Ok(halves)) => halves,
         Ok(Err(HandshakeError::OtherKey)) => return line.refused("it has a different key than this node").await,
+        Ok(Err(HandshakeError::Outdated)) => return line.refused(&Outdated::new("it").to_string()).await,
         Ok(Err(HandshakeError::NoKey(error))) => {
             let why = format!("nodes and remote hosts need the same key file, but there is none here: {error}");
             return line.refused(&why).await;

@@ -1,8 +1,9 @@
 //! A remote host: [`RemoteExecutor`] with a listening socket, agents, a clock and tools around it.
 
-use super::channel::{self, Key, Receiver};
-use super::{Frame, NOT_UNDERSTOOD, send_all};
-use crate::cluster::{Answer, Request};
+use super::channel::{self, HandshakeError, Key, Receiver, Sender};
+use super::{Frame, send_all};
+use crate::Outdated;
+use crate::cluster::Request;
 use crate::control::{self, About, Question, Reply, line};
 use crate::node::trace_events;
 use crate::node::{Clock, ControlServer, Listener, Sink, ToolRequest};
@@ -26,14 +27,11 @@ use tokio::task::AbortHandle;
 
 /// The most connections at a time. One is served, and others may be about to take over.
 const CONNECTIONS: usize = 32;
-/// How long a new connection may take for its handshake.
+/// How long a new connection may take for its handshake and greeting.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a node has to close a connection that the host has shut down. A closed socket answers data with a reset,
 /// which can discard the last message (RFC 9293, section 3.6.1).
 const LINGER: Duration = Duration::from_secs(10);
-/// How long the connection of a node of 0.4.0 or earlier stays open after a takeover. If such a node pings a closed
-/// connection, it misses the announcement of the takeover, and has the host fenced.
-pub(super) const OLD_NODE_CLOSE_DELAY: Duration = Duration::from_secs(2);
 /// The most events that wait for the host.
 const QUEUE_CAPACITY: usize = 256;
 /// The output of agents is not sent while this many messages wait.
@@ -86,7 +84,7 @@ pub async fn serve(io: HostAdapters) -> io::Result<()> {
 /// An event from the task of a connection.
 enum ConnectionEvent {
     Open(SocketAddr, mpsc::Sender<Frame>),
-    OtherKey(SocketAddr),
+    Refused(SocketAddr, String),
     Message(Vec<u8>),
     Answer(u64, String),
     Closed,
@@ -110,8 +108,6 @@ struct Host {
     next: u64,
     /// Whether the host is moving its resources away.
     leaving: bool,
-    /// Whether the node that was served before the latest event needs [`OLD_NODE_CLOSE_DELAY`].
-    served_old_node: bool,
 }
 
 impl Host {
@@ -137,7 +133,6 @@ impl Host {
             asked: BTreeMap::new(),
             next: 1,
             leaving: false,
-            served_old_node: false,
         })
     }
 
@@ -212,7 +207,7 @@ impl Host {
                 self.note(format!("a node is connected from {}", from.ip()));
                 self.connections.insert(connection, messages);
             }
-            ConnectionEvent::OtherKey(from) => self.note(format!("refused {}: it has a different key", from.ip())),
+            ConnectionEvent::Refused(from, why) => self.note(format!("refused {}: {why}", from.ip())),
             ConnectionEvent::Message(message) => self.executor.handle_message(now, connection, &message),
             ConnectionEvent::Answer(number, text) => {
                 if let (Some(tool), Some(reply)) = (self.asked.remove(&number), reply(&text)) {
@@ -295,23 +290,10 @@ impl Host {
                         self.executor.handle_closed(connection);
                     }
                 }
-                RemoteHostOutput::Close { connection } => self.close(connection),
+                RemoteHostOutput::Close { connection } => drop(self.connections.remove(&connection)),
                 RemoteHostOutput::Run(call) => self.runner.start(&call),
                 RemoteHostOutput::Kill { run, scope } => self.runner.kill(run, scope),
             }
-        }
-        // 0.1.0 does not introduce itself, and 0.4.0 reports 0.3.0.
-        self.served_old_node = self.executor.node().is_none_or(|node| matches!(&*node.release, "0.2.0" | "0.3.0"));
-    }
-
-    /// Closes the connection of a node that has been replaced.
-    fn close(&mut self, connection: ConnectionId) {
-        let messages = self.connections.remove(&connection);
-        if self.served_old_node {
-            tokio::spawn(async move {
-                tokio::time::sleep(OLD_NODE_CLOSE_DELAY).await;
-                drop(messages);
-            });
         }
     }
 
@@ -329,10 +311,6 @@ impl Host {
 /// Reads the node's answer to a tool.
 fn reply(text: &str) -> Option<Reply> {
     match serde_json::from_str(text) {
-        Ok(Answer::Refused { reason }) if reason == NOT_UNDERSTOOD => Some(line::refusal(
-            "the node that is connected to this host has an older release, which cannot do this. Upgrade that node \
-             first",
-        )),
         Ok(answer) => Some(Reply::cluster(answer)),
         Err(_) => line::reply(text.as_bytes()).ok(),
     }
@@ -365,16 +343,19 @@ async fn run_connection(
     key: &Key,
     tell: &mpsc::Sender<(ConnectionId, ConnectionEvent)>,
 ) {
-    let (sender, receiver) = match tokio::time::timeout(HANDSHAKE_TIMEOUT, channel::accept(stream, key)).await {
-        Ok(Ok(halves)) => halves,
-        Ok(Err(channel::HandshakeError::OtherKey)) => {
-            let _ = tell.send((connection, ConnectionEvent::OtherKey(from))).await;
+    let (sender, receiver, greeting) = match tokio::time::timeout(HANDSHAKE_TIMEOUT, admit(stream, key)).await {
+        Ok(Ok(admitted)) => admitted,
+        Ok(Err(Some(why))) => {
+            let _ = tell.send((connection, ConnectionEvent::Refused(from, why))).await;
             return;
         }
-        _ => return,
+        Ok(Err(None)) | Err(_) => return,
     };
     let (messages, to_send) = mpsc::channel(super::MAX_UNSENT_MESSAGES);
     let _ = tell.send((connection, ConnectionEvent::Open(from, messages))).await;
+    for message in greeting {
+        let _ = tell.send((connection, ConnectionEvent::Message(message))).await;
+    }
     let send_and_linger = async {
         send_all(sender, to_send).await;
         tokio::time::sleep(LINGER).await;
@@ -384,6 +365,30 @@ async fn run_connection(
         () = receive_all(connection, receiver, tell) => {}
     }
     let _ = tell.send((connection, ConnectionEvent::Closed)).await;
+}
+
+/// Makes the handshake, and reads the node's greeting: its hello and its introduction. A hello takes the host over, so
+/// the executor must not get that of a node that is refused.
+///
+/// # Errors
+/// The reason for a refusal; `None` if the connection has failed.
+async fn admit(stream: TcpStream, key: &Key) -> Result<(Sender, Receiver, Vec<Vec<u8>>), Option<String>> {
+    let (sender, mut receiver) = channel::accept(stream, key).await.map_err(|error| match error {
+        HandshakeError::OtherKey => Some("it has a different key".to_owned()),
+        HandshakeError::Outdated => Some(Outdated::new("it").to_string()),
+        _ => None,
+    })?;
+    let (mut reader, mut greeting) = (RemoteExecutor::new(Duration::ZERO, Duration::ZERO), Vec::new());
+    while greeting.len() < 2 {
+        let frame = Frame::decode(&receiver.receive().await.map_err(|_| None)?);
+        let Some(Frame::Message(message)) = frame else { return Err(None) };
+        reader.handle_message(Duration::ZERO, 0, &message);
+        greeting.push(message);
+    }
+    let node = reader.node().ok_or_else(|| "it has not introduced itself".to_owned())?;
+    let name = node.node.as_deref().unwrap_or("it").escape_debug();
+    Outdated::check(name, &node.release).map_err(|outdated| outdated.to_string())?;
+    Ok((sender, receiver, greeting))
 }
 
 async fn receive_all(

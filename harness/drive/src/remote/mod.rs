@@ -32,12 +32,8 @@ const MAX_UNSENT_MESSAGES: usize = 1 << 16;
 /// The longest key for `pacemaker-remoted`, in bytes: the limit of OpenSSL 3.
 pub(crate) const LONGEST_TLS_KEY: usize = 512;
 
-/// The answer of a node of the first release to a question that it does not know. The text is part of the wire format.
-const NOT_UNDERSTOOD: &str = "not understood";
-
-/// A message over a connection, in either direction. There can be no new kinds, because the first release ends a
-/// connection when it receives one. Anything new goes inside these; for the rules, see `node::remote::message`, and
-/// [`control`](crate::control) for questions of tools.
+/// A message over a connection, in either direction. Anything new goes inside these kinds; for the rules, see
+/// `node::remote::message`, and [`control`](crate::control) for questions of tools.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Frame {
     /// A message between node and executor.

@@ -51,25 +51,47 @@ fn messages_of_all_sizes_arrive_whole_and_in_order() {
     });
 }
 
-/// A program of release 0.2.0 offers nothing, and ignores what is offered.
 #[test]
-fn either_side_may_be_of_an_older_release() {
+fn a_later_format_is_accepted_and_one_without_inner_encryption_is_not() {
     runtime().block_on(async {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let key = Key::new(b"a secret");
-        for offer in [&[][..], &[2], &[3, 3]] {
-            let accept = async { channel::accept(listener.accept().await.unwrap().0, &key).await.unwrap() };
-            let connect = async {
-                channel::connect_offering(TcpStream::connect(address).await.unwrap(), &key, offer).await.unwrap()
-            };
-            let ((mut to, mut back), (mut answer, mut from)) = tokio::join!(connect, accept);
-            assert_eq!([to.seals_inside(), answer.seals_inside()], [!offer.is_empty(); 2]);
+        let handshake = async |offer: &[u8]| {
+            let accept = async { channel::accept(listener.accept().await.unwrap().0, &key).await };
+            let connect =
+                async { channel::connect_offering(TcpStream::connect(address).await.unwrap(), &key, offer).await };
+            tokio::join!(connect, accept)
+        };
+        for offer in [&[2][..], &[3, 3]] {
+            let (connected, accepted) = handshake(offer).await;
+            let ((mut to, mut back), (mut answer, mut from)) = (connected.unwrap(), accepted.unwrap());
             to.send(b"question").await.unwrap();
             assert_eq!(from.receive().await.unwrap(), b"question");
             answer.send(b"answer").await.unwrap();
             assert_eq!(back.receive().await.unwrap(), b"answer");
         }
+        let (connected, accepted) = handshake(&[]).await;
+        assert!(connected.is_err());
+        std::assert_matches!(accepted.err(), Some(channel::HandshakeError::Outdated));
+    });
+}
+
+#[test]
+fn a_host_without_inner_encryption_is_refused_by_name() {
+    runtime().block_on(async {
+        let (requests, _asked) = tokio::sync::mpsc::channel(8);
+        let mut connections = Connections::new(Some(Key::new(b"a secret")), Sockets::new(requests).node);
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        connections.carry_out("r1", to(listener.local_addr().unwrap()));
+        let (mut host, mut buffer) = (listener.accept().await.unwrap().0, [0; 256]);
+        let mut noise = channel::builder(&channel::digest(b"a secret")).build_responder().unwrap();
+        noise.read_message(&channel::read_packet(&mut host).await.unwrap(), &mut buffer).unwrap();
+        let length = noise.write_message(&[], &mut buffer).unwrap();
+        channel::write_packet(&mut host, &buffer[..length]).await.unwrap();
+        assert_eq!(event(&mut connections).await, RemoteEvent::Refused { bad_key: true });
+        let note = "remote host r1 is not connected: it runs an old release of Metronome: upgrade it to 0.6.0 first";
+        assert_eq!(connections.take_notes(), [note]);
     });
 }
 
@@ -82,7 +104,7 @@ fn another_key_is_told_apart_from_silence() {
     });
 }
 
-/// The first release writes frames in this way, so they must never change.
+/// Release 0.6.0 writes frames in this way, so they must never change.
 #[test]
 fn frames_are_as_they_were_released() {
     let caller = Asker { user: Some("root".to_owned()), groups: vec!["g".to_owned()] };
@@ -113,8 +135,23 @@ fn a_key_file_has_a_length() {
     assert_eq!(exposure(&path), None);
 }
 
-/// Starts a host without resources. Returns its address, and a sender that ends it.
-fn host(key: &Key) -> (SocketAddr, tokio::sync::oneshot::Sender<()>) {
+/// The hello and the introduction of the node `n1` with this release.
+fn greeting(release: &str) -> [Vec<u8>; 2] {
+    let body = postcard::to_vec(&(2_u32, release, Some("n1"))).unwrap();
+    [harness_node::remote_hello().to_vec(), postcard::to_vec(&(6_u32, "introduction", body)).unwrap()]
+}
+
+async fn greet(address: SocketAddr, key: &Key, release: &str) -> Halves {
+    let mut node = channel::connect(TcpStream::connect(address).await.unwrap(), key).await.unwrap();
+    for message in greeting(release) {
+        node.0.send(&Frame::Message(message).encode()).await.unwrap();
+    }
+    node
+}
+
+/// Starts a host without resources. Returns its address, a sender that ends it, and its log.
+fn host(key: &Key) -> (SocketAddr, tokio::sync::oneshot::Sender<()>, tokio::sync::mpsc::UnboundedReceiver<String>) {
+    let (log, lines) = tokio::sync::mpsc::unbounded_channel();
     let listener = listen("127.0.0.1:0".parse().unwrap()).unwrap();
     let address = listener.local_addr().unwrap();
     let (end, ended) = tokio::sync::oneshot::channel::<()>();
@@ -125,14 +162,14 @@ fn host(key: &Key) -> (SocketAddr, tokio::sync::oneshot::Sender<()>) {
         places: Places::default(),
         start_state: None,
         control: None,
-        log: Box::new(|_| {}),
+        log: Box::new(move |line| drop(log.send(line.text.clone()))),
         stop: Box::pin(async {
             let _ = ended.await;
         }),
         abandon: Box::pin(std::future::pending()),
     };
     tokio::task::spawn_local(async { serve(io).await.unwrap() });
-    (address, end)
+    (address, end, lines)
 }
 
 async fn event(connections: &mut Connections) -> RemoteEvent {
@@ -150,10 +187,12 @@ fn a_node_connects_and_a_host_that_leaves_asks_to_shut_down() {
         let key = Key::new(b"a secret of some length");
         let (requests, mut asked) = tokio::sync::mpsc::channel(8);
         let mut connections = Connections::new(Some(key.clone()), Sockets::new(requests).node);
-        let (address, end) = host(&key);
+        let (address, end, _) = host(&key);
         connections.carry_out("r1", to(address));
         assert_eq!(event(&mut connections).await, RemoteEvent::Connected);
-        connections.carry_out("r1", RemoteOutput::Send(harness_node::remote_hello()));
+        for message in greeting("0.6.0") {
+            connections.carry_out("r1", RemoteOutput::Send(message.into()));
+        }
         assert!(matches!(event(&mut connections).await, RemoteEvent::Message(_)));
         end.send(()).unwrap();
         let ToolRequest { question, reply, .. } = asked.recv().await.unwrap();
@@ -224,23 +263,29 @@ fn a_burst_of_messages_does_not_hide_a_takeover() {
 }
 
 #[test]
-fn a_host_closes_the_connection_of_a_replaced_old_node_late_and_without_a_reset() {
+fn a_host_closes_the_connection_of_a_replaced_node_without_a_reset() {
     tokio::task::LocalSet::new().block_on(&runtime(), async {
         let key = Key::new(b"a secret of some length");
-        let (address, _end) = host(&key);
-        let greet = async || {
-            let mut node = channel::connect(TcpStream::connect(address).await.unwrap(), &key).await.unwrap();
-            node.0.send(&Frame::Message(harness_node::remote_hello().to_vec()).encode()).await.unwrap();
-            node.1.receive().await.unwrap();
-            node
-        };
-        let began = std::time::Instant::now();
-        let ((mut sender, mut receiver), _successor) = (greet().await, greet().await);
+        let (address, _end, _) = host(&key);
+        let (mut sender, mut receiver) = greet(address, &key, "0.6.0").await;
+        receiver.receive().await.unwrap();
+        let _successor = greet(address, &key, "0.6.0").await;
         while receiver.receive().await.is_ok() {}
-        assert!(began.elapsed() >= host::OLD_NODE_CLOSE_DELAY);
         for _ in 0..3 {
             assert!(sender.send(b"ping").await.is_ok());
         }
+    });
+}
+
+#[test]
+fn a_host_refuses_a_node_of_0_5_0_before_it_takes_over() {
+    tokio::task::LocalSet::new().block_on(&runtime(), async {
+        let key = Key::new(b"a secret of some length");
+        let (address, _end, mut log) = host(&key);
+        let (_sender, mut receiver) = greet(address, &key, "0.5.0").await;
+        assert!(receiver.receive().await.is_err(), "it is not welcomed");
+        while log.recv().await.unwrap() != "waiting for a node of the cluster" {}
+        assert_eq!(log.recv().await.unwrap(), "refused 127.0.0.1: n1 runs Metronome 0.5.0: upgrade it to 0.6.0 first");
     });
 }
 
@@ -249,7 +294,7 @@ fn a_node_without_the_key_is_refused() {
     let local = tokio::task::LocalSet::new();
     local.block_on(&runtime(), async {
         let (requests, _asked) = tokio::sync::mpsc::channel(8);
-        let (address, _end) = host(&Key::new(b"a secret of some length"));
+        let (address, _end, _) = host(&Key::new(b"a secret of some length"));
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("authkey");
         let keys = [None, Some(Key::new(b"another of some length")), Some(Key::in_file(&path))];

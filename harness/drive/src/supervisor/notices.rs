@@ -1,7 +1,7 @@
 //! A supervisor's [`Notice`] as a datagram to the ring's ports, which firewalls let through with every transport.
 //!
 //! It consists of [`PREFIX`], the notice in postcard, and an HMAC-SHA256 of that. The key is derived from the cluster's
-//! name and key. Older releases drop it as an invalid packet.
+//! name and key.
 
 use crate::ring::RingError;
 use crate::{keys, transport};

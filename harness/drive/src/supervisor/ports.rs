@@ -1,9 +1,8 @@
 //! Keeps the ring's sockets open while services run without their node.
 //!
 //! When the last process is gone that holds a liveness connection (`liveness.rs`), the other nodes conclude that
-//! everything on this machine has ended, and start its services at once. So the supervisor holds them, too, and the
-//! node's ports, from whose end nodes of older releases conclude the same. The node passes them on as the first thing
-//! on the connection, with an empty line.
+//! everything on this machine has ended, and start its services at once. So the supervisor holds them, too, together
+//! with the node's ports. The node passes them on as the first thing on the connection, with an empty line.
 
 use rustix::cmsg_space;
 use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg};

@@ -1,7 +1,6 @@
 //! Requests and responses. Their JSON is that of release 0.3.0, on the ring and on the control socket.
 //!
-//! `harness_drive::control::errand` has the same messages under their released names. A new field is optional, and is
-//! added in both places and to the conversions there.
+//! A new field is optional.
 
 use super::PushError;
 use super::permissions::{Metadata, Permissions};

@@ -1,19 +1,23 @@
 //! The owner and permissions of a file on a real node. Users and groups go by name.
 
-#![allow(missing_docs, reason = "the fields mean the same as in `harness_drive::control::errand::File`")]
-
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 /// The permissions of a file and of the directories around it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Permissions {
+    /// The permission bits. With an ACL, those that are safe without it.
     pub mode: u32,
+    /// The owner: the name, or the number if there is none.
     pub user: String,
+    /// The group: the name, or the number if there is none.
     pub group: String,
+    /// Whether a directory around the file is closed to other users.
     pub enclosed: bool,
+    /// The access ACL; empty if the file has only a mode.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub acl: Vec<AclEntry>,
+    /// The directories around the file, the innermost first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub folders: Vec<Access>,
 }
@@ -48,6 +52,7 @@ fn fields(value: &impl Serialize) -> Map<String, Value> {
 
 /// Who may use a file or directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "the fields are those of `Permissions`")]
 pub struct Access {
     pub mode: u32,
     pub user: String,
@@ -57,6 +62,7 @@ pub struct Access {
 
 /// An entry of a POSIX ACL, see acl(5).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "the fields are those of acl(5)")]
 pub struct AclEntry {
     pub tag: u16,
     pub permissions: u16,

@@ -1,7 +1,7 @@
 //! `metronome release`: shows the release that runs here, and the formats that it knows.
 
 use clap::Parser;
-use harness_client::{ClientError, NodeClient};
+use harness_client::NodeClient;
 use harness_drive::control::{About, Question, Reply};
 use std::process::ExitCode;
 
@@ -19,8 +19,7 @@ pub struct Arguments {
 pub fn release(args: &[String]) -> ExitCode {
     harness_tool::options::run("release", args, |arguments: &Arguments| {
         match NodeClient::at(arguments.socket.as_deref()).inquire(Question::About) {
-            // The first release does not name itself, which is how the client recognises it.
-            Ok(Reply::About(about)) | Err(ClientError::OlderRelease(about)) => {
+            Ok(Reply::About(about)) => {
                 println!("{}", line(&about));
                 for (host, release) in &about.hosts {
                     let product = if release == harness_node::pacemaker_remote::DAEMON { "" } else { "Metronome " };

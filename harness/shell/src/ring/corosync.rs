@@ -8,7 +8,7 @@ use crate::command_line::{flag, valued};
 use harness_drive::control::{Client, socket_path};
 use harness_drive::ring::RingError;
 use harness_drive::{keys, priority, transport};
-use rustix::fs::{FlockOperation, fcntl_lock, flock};
+use rustix::fs::{FlockOperation, fcntl_lock};
 use std::fs::{File, OpenOptions};
 use std::io::Write;
 use std::os::unix::process::CommandExt;
@@ -121,10 +121,8 @@ fn only_one() -> Result<Option<File>, Refused> {
     let Ok(mut file) = OpenOptions::new().write(true).create(true).truncate(false).open(PID_FILE) else {
         return Ok(None);
     };
-    // Corosync takes the second kind of lock, and earlier releases of this program the first. Neither sees the other
-    // (flock(2)).
-    let alone = FlockOperation::NonBlockingLockExclusive;
-    if flock(&file, alone).and_then(|()| fcntl_lock(&file, alone)).is_err() {
+    // Corosync takes this kind of lock, which does not see one of flock(2).
+    if fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive).is_err() {
         let text = "Another Corosync instance is already running.".to_owned();
         return Err(Refused::new(text, 18));
     }

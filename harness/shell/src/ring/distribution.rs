@@ -1,7 +1,8 @@
 //! Sends `corosync.conf`, the key and other files to the running members, by [admin RPC](harness_node::admin).
 
-use harness_drive::control::errand::File;
-use harness_drive::control::{Client, Unanswered};
+use harness_drive::Outdated;
+use harness_drive::control::Client;
+use harness_drive::node::{is_private_file, read_file};
 use harness_drive::transport::random;
 use harness_node::admin::{Push, PushError, PushOutput, Pushed, ROLLBACK_TIMEOUT, Request, Responses};
 use std::path::{Path, PathBuf};
@@ -19,9 +20,9 @@ pub enum DistributionError {
     /// No node runs on this machine.
     #[error("this needs a running node on this machine: {0}")]
     NoNode(io::Error),
-    /// The named members run a release that cannot take part.
+    /// The named members have no admin RPC, as ring members without a node.
     #[error("{}", PushError::Unsupported(vec![.0.clone()]))]
-    Older(String),
+    Unsupported(String),
     /// Why, and how the members were left.
     #[error("{0}")]
     Failed(String),
@@ -30,7 +31,7 @@ pub enum DistributionError {
 impl From<PushError> for DistributionError {
     fn from(error: PushError) -> DistributionError {
         match error {
-            PushError::Unsupported(nodes) => DistributionError::Older(nodes.join(", ")),
+            PushError::Unsupported(nodes) => DistributionError::Unsupported(nodes.join(", ")),
             other => failed(other),
         }
     }
@@ -89,9 +90,6 @@ impl Members {
         match self.0.admin(nodes, request) {
             Ok(Some(responses)) => Ok(responses),
             Ok(None) => Err(io::Error::other("the local node is too busy, or has stopped").into()),
-            Err(Unanswered::Older { about }) => {
-                Err(PushError::Unsupported(vec![about.node.unwrap_or_else(|| "this machine".to_owned())]))
-            }
             Err(error) => Err(io::Error::other(error).into()),
         }
     }
@@ -129,8 +127,8 @@ impl Members {
     pub fn copy(&mut self, path: &Path, nodes: &[String], force: bool) -> Result<Distributed, DistributionError> {
         let path = absolute(path)?;
         let status = self.call(nodes, Request::Status)?.require_all(nodes)?;
-        let file = File::read(&path).map_err(failed)?;
-        if file.is_private() && !status.encrypted && !force {
+        let file = read_file(&path).map_err(failed)?;
+        if is_private_file(&file) && !status.encrypted && !force {
             return Err(failed(format!(
                 "{} is not world-readable, and the ring is not encrypted. With `crm --force` it is sent unencrypted",
                 path.display()
@@ -140,11 +138,12 @@ impl Members {
         let took: Vec<String> = status.by_name.into_keys().filter(|name| *name != status.here).collect();
         let mut remarks = Vec::new();
         if !took.is_empty() {
-            let lost = file.has_acl().then(|| "an older release has left out the ACL: set it there by hand".to_owned());
-            let request = Request::Put { path, file: file.try_into().map_err(failed)? };
-            remarks = self.call(&took, request)?.require_all(&took)?.lines(|_, response| {
-                response.remarks.iter().chain(lost.iter().filter(|_| !response.writes_acls)).cloned().collect()
-            });
+            let written = self.call(&took, Request::Put { path, file })?.require_all(&took)?;
+            if let Some((name, _)) = written.by_name.iter().find(|(_, it)| it.as_ref().is_ok_and(|it| !it.writes_acls))
+            {
+                return Err(failed(Outdated::new(name)));
+            }
+            remarks = written.lines(|_, response| response.remarks.clone());
         }
         Ok(Distributed { what, took, absent: status.absent, remarks })
     }

@@ -82,7 +82,9 @@ impl Cluster {
                 }
                 spread.remarks.iter().for_each(|remark| println!("{remark}"));
             }
-            Err(DistributionError::Older(_) | DistributionError::NoNode(_)) => self.change_one_by_one(&stay, &text)?,
+            Err(DistributionError::Unsupported(_) | DistributionError::NoNode(_)) => {
+                self.change_one_by_one(&stay, &text)?
+            }
             Err(error) => return Err(error.into()),
         }
         (self.text, self.config, self.nodes) = (text, config, nodes);

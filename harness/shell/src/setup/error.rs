@@ -17,6 +17,8 @@ pub enum SetupError {
     #[error(transparent)]
     Io(#[from] io::Error),
     #[error(transparent)]
+    Outdated(#[from] harness_drive::Outdated),
+    #[error(transparent)]
     Json(#[from] serde_json::Error),
     #[error(transparent)]
     Playground(#[from] harness_client::playground::PlaygroundError),

@@ -120,7 +120,7 @@ pub(super) fn survey(own: &Located, others: &[Located], transport: Transport) {
     }
     closed_liveness_ports().unwrap_or_default().iter().for_each(|line| println!("{}: {line}", own.name));
     for other in others.iter().filter(|_| transport == Transport::Ssh) {
-        // An older release does not know this task, which is harmless.
+        // The result is only advice, so a failure does not stop the setup.
         let _ = transport.order(other, &Task::ProbePorts);
     }
 }

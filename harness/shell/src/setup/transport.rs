@@ -5,6 +5,7 @@ use super::machines::Located;
 use super::secrets::Secrets;
 use super::task::{Task, TaskResult};
 use super::{Problem, SetupError, service};
+use harness_drive::Outdated;
 use harness_drive::invitation::{self, Code, PORT, follow, invite};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{IpAddr, ToSocketAddrs};
@@ -108,11 +109,17 @@ pub(super) fn target(machine: &Located) -> String {
 /// A command by ssh runs without the profile that adds the folder of `cargo install` to `PATH`.
 const WITH_CARGO: &str = r#"env PATH="$PATH":"$HOME"/.cargo/bin"#;
 
+/// Prints the release of the other machine, and waits for a line before it runs `metronome setup` with its arguments.
+const SCRIPT: &str = concat!(
+    r#"v=$(metronome --version) && echo "release: metronome ${v#metronome }" && "#,
+    r#"read -r go && exec metronome setup "$@""#
+);
+
 /// Runs `metronome setup WORDS` on another machine with this input. `on_line` gets the lines of its output. `ssh`
 /// itself talks to the terminal.
 ///
 /// # Errors
-/// The machine cannot be reached, has no `metronome`, or the command has failed.
+/// The machine cannot be reached, has no `metronome` or too old a one, or the command has failed.
 pub(super) fn ssh(
     target: &str,
     name: &str,
@@ -121,16 +128,42 @@ pub(super) fn ssh(
     on_line: &mut dyn FnMut(&str),
 ) -> Result<(), SetupError> {
     let mut command = Command::new("ssh");
-    // ssh joins the words, and gives them to a shell.
-    let words = words.iter().map(|word| cib_core::quoting::shell(word).into_owned());
-    command.args(["-o", "ConnectTimeout=10", "--", target, WITH_CARGO, "metronome", "setup"]).args(words);
+    command.args(["-o", "ConnectTimeout=10", "--", target, WITH_CARGO]);
+    run_setup(command, target, name, words, input, on_line)
+}
+
+/// `command` joins its further arguments, and gives them to a shell on the other machine.
+fn run_setup(
+    mut command: Command,
+    target: &str,
+    name: &str,
+    words: &[&str],
+    input: &[u8],
+    on_line: &mut dyn FnMut(&str),
+) -> Result<(), SetupError> {
+    let words = ["sh", "-c", SCRIPT, "sh"].iter().chain(words);
+    command.args(words.map(|word| cib_core::quoting::shell(word).into_owned()));
     let child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
     let mut child = child.map_err(|error| SetupError::Ssh { error })?;
-    // An error means that it has ended. Its status says why.
-    let _ = child.stdin.take().map(|mut stdin| stdin.write_all(input));
+    let mut supported = Ok(());
     let lines = child.stdout.take().into_iter().flat_map(|stdout| BufReader::new(stdout).split(b'\n'));
-    lines.map_while(Result::ok).for_each(|line| on_line(String::from_utf8_lossy(&line).trim_end()));
+    for line in lines.map_while(Result::ok) {
+        let line = String::from_utf8_lossy(&line);
+        // A login script may have printed something first.
+        if let Some((_, version)) = line.split_once("release: metronome ")
+            && let Some(mut stdin) = child.stdin.take()
+        {
+            supported = Outdated::check(name, version.trim_end());
+            if supported.is_ok() {
+                // An error means that it has ended. Its status says why.
+                let _ = stdin.write_all(&[b"\n", input].concat());
+            }
+        } else {
+            on_line(line.trim_end());
+        }
+    }
     let status = child.wait().map_err(|error| SetupError::Ssh { error })?;
+    supported?;
     match status.code() {
         Some(0) => Ok(()),
         Some(255) => Err(SetupError::SshUnreachable { target: target.to_owned() }),
@@ -223,4 +256,31 @@ pub(super) fn take(place: &Paths, bundle: &Bundle) -> Result<String, SetupError>
     }
     let started = service::start().map_err(|error| SetupError::NotStarted { files, error: Box::new(error) })?;
     Ok(format!("{files}; {started}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::os::unix::fs::PermissionsExt;
+
+    /// Sends a bundle to a stand-in for `metronome` of this release. Returns the result and the stand-in's output.
+    fn send_to(release: &str) -> (Result<(), String>, Vec<String>) {
+        let folder = tempfile::tempdir().unwrap();
+        let program = folder.path().join("metronome");
+        let script = format!("#!/bin/sh\n[ $1 = --version ] && echo metronome {release} || echo \"$*: $(cat)\"\n");
+        std::fs::write(&program, script).unwrap();
+        std::fs::set_permissions(&program, PermissionsExt::from_mode(0o755)).unwrap();
+        let mut login = Command::new("sh");
+        login.args(["-c", r#"echo welcome; PATH=$0:$PATH; eval "$*""#]).arg(folder.path());
+        let mut lines = Vec::new();
+        let done = run_setup(login, "n2", "n2", &["--receive", "a b"], b"bundle", &mut |it| lines.push(it.to_owned()));
+        (done.map_err(|error| error.to_string()), lines)
+    }
+
+    #[test]
+    fn a_machine_with_an_old_release_is_refused_before_anything_runs_there() {
+        assert_eq!(send_to("0.6.0"), (Ok(()), vec!["welcome".to_owned(), "setup --receive a b: bundle".to_owned()]));
+        let refusal = "n2 runs Metronome 0.5.0: upgrade it to 0.6.0 first".to_owned();
+        assert_eq!(send_to("0.5.0"), (Err(refusal), vec!["welcome".to_owned()]));
+    }
 }

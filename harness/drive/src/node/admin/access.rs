@@ -110,7 +110,8 @@ fn number(found: Option<u32>, what: &str, name: &str) -> io::Result<u32> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node::admin::files::File;
+    use crate::node::admin::files::{permissions, read_file, write};
+    use harness_node::admin::Permissions;
 
     /// An ACL with these permissions for one more user, the owning group and others.
     fn acl(user: u16, group: u16, others: u16) -> Vec<AclEntry> {
@@ -120,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn the_mode_for_older_releases_allows_nobody_more() {
+    fn the_mode_without_the_acl_allows_nobody_more() {
         assert_eq!(mode_without(&acl(4, 0, 0), 0o640), 0o600);
         assert_eq!(mode_without(&acl(0, 4, 4), 0o644), 0o600);
         assert_eq!(mode_without(&acl(4, 4, 4), 0o644), 0o644);
@@ -134,7 +135,8 @@ mod tests {
         let inherited = encode(&acl(6, 4, 4)).unwrap();
         rustix::fs::setxattr(folder.path(), "system.posix_acl_default", &inherited, XattrFlags::empty()).unwrap();
         for acl in [Vec::new(), acl(4, 0, 0)] {
-            File { acl: acl.clone(), ..File::read(&from).unwrap() }.write(&to).unwrap();
+            let original = permissions(&read_file(&from).unwrap()).unwrap().clone();
+            write(&to, b"x", &Permissions { acl: acl.clone(), ..original }).unwrap();
             assert_eq!(read_acl(&to).unwrap(), acl);
         }
     }

@@ -1,16 +1,17 @@
 //! Runs the [admin RPC server](harness_node::admin). It blocks on disks and name services, so it has its own thread.
 
 pub(crate) mod access;
-pub(crate) mod files;
+mod files;
 mod host;
 mod storage;
 
+pub use files::{is_private_file, read_file};
 pub use host::ConfFile;
 pub use storage::Rollback;
 
 use super::ring_loop::Command;
 use super::{Clock, Driver, ToolRequest};
-use crate::control::{Question, Reply};
+use crate::control::{Question, Reply, line};
 use crate::{priority, threads};
 use bytes::Bytes;
 use harness_node::admin::{Request, Server, ServerOutput};
@@ -54,13 +55,12 @@ impl Driver<'_> {
     /// Handles a tool's admin RPC. Returns any other request.
     pub(super) fn intercept_admin(&self, ask: ToolRequest) -> Option<ToolRequest> {
         let Question::Errand { nodes, errand } = ask.question else { return Some(ask) };
-        let reason = match (&self.admin, Request::try_from(errand)) {
+        let reason = match &self.admin {
             // It can write any file, so the permissions of the cluster's own user are not enough.
             _ if ask.caller.user.is_some_and(|user| user != "root") => "Permission denied: only root may do this",
-            (_, Err(error)) => &error.to_string(),
-            (None, _) => "this node is embedded in another program, and has no corosync.conf of its own",
-            (Some(admin), Ok(request)) => {
-                let _ = admin.0.try_send(Input::Call(nodes, request, ask.reply));
+            None => "this node is embedded in another program, and has no corosync.conf of its own",
+            Some(admin) => {
+                let _ = admin.0.try_send(Input::Call(nodes, errand, ask.reply));
                 return None;
             }
         };
@@ -93,8 +93,9 @@ fn serve(mut server: Server, mut host: NodeHost, clock: Clock, inputs: &Receiver
                 ServerOutput::Multicast(message) => host.ring.send(Command::SendAdmin(message.into())),
                 ServerOutput::Reply(number, responses) => {
                     if let Some(tool) = tools.remove(&number) {
+                        let reply = line::check_path(&responses.conf).map(|()| Reply::Errand(responses));
                         // The tool may have gone.
-                        let _ = tool.send(responses.try_into().map_or_else(Reply::refused, Reply::Errand));
+                        let _ = tool.send(reply.unwrap_or_else(Reply::refused));
                     }
                 }
                 _ => debug_assert!(false, "an output of the admin server is not handled"),

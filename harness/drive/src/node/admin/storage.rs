@@ -1,8 +1,8 @@
 //! The [`Storage`] of a real node. Its undo record is `corosync.conf.rollback`.
 
-use super::files::File;
+use super::files::{self, for_owner, permissions, read_file};
 use crate::os::files::with_path;
-use harness_node::admin::{self, Storage};
+use harness_node::admin::{self, Permissions, Storage};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -39,24 +39,24 @@ impl Storage for FileStorage {
     }
 
     fn read(&self, path: &Path) -> io::Result<admin::File> {
-        File::read(path)?.try_into()
+        read_file(path)
     }
 
     fn is_private(&self, file: &admin::File) -> bool {
-        File::try_from(file.with(admin::Content::default())).map_or(true, |file| file.is_private())
+        files::is_private_file(file)
     }
 
     fn write(&mut self, path: &Path, file: &admin::File) -> io::Result<()> {
-        File::try_from(file.clone())?.write(path)
+        files::write(path, &file.content.bytes, permissions(file)?)
     }
 
     fn install(&mut self, path: &Path, file: &admin::File) -> io::Result<Option<String>> {
-        File::try_from(file.clone())?.install(path)
+        files::install(path, file)
     }
 
     fn write_undo_record(&mut self, record: &admin::File) -> io::Result<()> {
-        let record = File::try_from(record.clone())?.for_owner();
-        File { user: nix::unistd::geteuid().to_string(), ..record }.write(&self.record)
+        let user = nix::unistd::geteuid().to_string();
+        files::write(&self.record, &record.content.bytes, &Permissions { user, ..for_owner(permissions(record)?) })
     }
 
     fn remove_undo_record(&mut self) -> io::Result<()> {
@@ -105,7 +105,7 @@ mod tests {
         for (at_start, expected) in [("new", "old"), ("old", "old"), ("edited", "edited")] {
             let folder = tempfile::tempdir().unwrap();
             let [conf, key] = ["corosync.conf", "authkey"].map(|name| folder.path().join(name));
-            let write = |path: &Path, text| fs::write(path, text).and_then(|()| File::read(path)).unwrap();
+            let write = |path: &Path, text| fs::write(path, text).and_then(|()| read_file(path)).unwrap();
             let replace = |path: &Path| json!({"path": path, "old": write(path, "old"), "new": write(path, "new")});
             let record = json!({"conf": replace(&conf), "key": replace(&key)}).to_string().into_bytes();
             let mut storage = FileStorage::new(&conf);

@@ -20,7 +20,7 @@ use std::sync::{Mutex, PoisonError, mpsc};
 use std::thread;
 use std::time::Duration;
 
-/// A subdirectory, because the first release treats every file in the state directory as part of the CIB.
+/// A subdirectory, because a state directory of format 1 may get no new files.
 const NOTES: &str = "mirror";
 /// The digest of the copy. While the copy is replaced: the old and the new one, a line each.
 const NOTE: &str = "sha256";
