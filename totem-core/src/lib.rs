@@ -55,7 +55,6 @@
 #[path = "../behaviour/rustdoc.rs"]
 pub mod behaviour;
 
-mod compat;
 pub mod config;
 pub mod control;
 pub mod deadlines;

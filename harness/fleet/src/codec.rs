@@ -58,10 +58,10 @@ const PROBED_BYTES: usize = 256 << 20;
 const SCRATCH: usize = 4096;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Format {
+enum Format {
     One,
     /// Format 1 where `deserialize_str`, `deserialize_bytes` or an identifier may get more than [`SCRATCH`] bytes.
-    /// Release 0.5.0 cannot read those.
+    /// States and replies use format 2 instead: a reply must have the same size at all members, also those of 0.6.0.
     Long,
     Two {
         marks_some: bool,
@@ -168,7 +168,7 @@ fn with_stack<T>(levels: usize, work: impl FnOnce() -> T) -> T {
 }
 
 /// Appends a value in the first of these formats from which it comes back unchanged.
-fn append<T: Serialize + DeserializeOwned>(value: &T, formats: &[Format], out: &mut Vec<u8>) -> Result<Format, Error> {
+fn append<T: Serialize + DeserializeOwned>(value: &T, formats: &[Format], out: &mut Vec<u8>) -> Result<(), Error> {
     let (mut schema, start, mut error) = (Schema::default(), out.len(), None);
     let exact = schema.digest(value)?.exact;
     for &format in formats {
@@ -176,10 +176,10 @@ fn append<T: Serialize + DeserializeOwned>(value: &T, formats: &[Format], out: &
         out.push(if is_two { 2 } else { 1 });
         let round_trip = || format.write(value, out).and_then(|()| format.reads_as::<T>(&out[start + 1..], exact));
         match with_stack(schema.depth, round_trip) {
-            Ok(true) => return Ok(format),
+            Ok(true) => return Ok(()),
             // A value that is written differently each time, as with a fresh nonce, cannot be compared.
             Ok(false) if schema.digest(value)?.exact != exact && (is_two || !schema.has_some_null) => {
-                return Ok(format);
+                return Ok(());
             }
             failed => error = failed.err(),
         }
@@ -191,20 +191,10 @@ fn append<T: Serialize + DeserializeOwned>(value: &T, formats: &[Format], out: &
     })
 }
 
-/// Encodes a map value or job.
+/// Encodes a map value, job or command.
 pub(super) fn encode<T: Serialize + DeserializeOwned>(value: &T) -> Result<Bytes, CodecError> {
     let mut bytes = Vec::new();
     append(value, &[Format::Long], &mut bytes).map_err(unencodable::<T>)?;
-    Ok(bytes.into())
-}
-
-/// Encodes a command. One with a long string may need format 2, or it would stop the states of release 0.5.0.
-pub(super) fn encode_command<T: Serialize + DeserializeOwned>(value: &T) -> Result<Bytes, CodecError> {
-    let mut bytes = Vec::new();
-    if append(value, &[Format::One, Format::Long], &mut bytes).map_err(unencodable::<T>)? == Format::Long {
-        bytes.clear();
-        append(value, &FORMATS[1..], &mut bytes).map_err(unencodable::<T>)?;
-    }
     Ok(bytes.into())
 }
 
@@ -220,7 +210,7 @@ pub(super) fn encode_unchecked<T: Serialize>(value: &T) -> Result<Vec<u8>, Codec
 pub(super) fn encode_any_format<T: Serialize + DeserializeOwned>(
     value: &T,
     out: &mut Vec<u8>,
-) -> Result<Format, CodecError> {
+) -> Result<(), CodecError> {
     append(value, &FORMATS, out).map_err(unencodable::<T>)
 }
 

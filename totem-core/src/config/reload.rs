@@ -1,6 +1,6 @@
 //! Limits what a configuration that is read again can change while the ring runs [QG-12.1].
 
-use super::{Config, Parsed, Value};
+use super::Parsed;
 
 /// Keys that only count at the start. Those of the section `system` are about the process itself.
 const FIXED: &[&str] = &[
@@ -76,41 +76,6 @@ impl Parsed {
     }
 }
 
-impl Config {
-    /// Keeps this node's own links, whose sockets are open. Returns the keys that would have changed.
-    pub fn keep_links(&mut self, running: &Config) -> Vec<String> {
-        let position = self.local_node().position;
-        let key = |link: u8| format!("nodelist.node.{position}.ring{link}_addr");
-        let mut changed = Vec::new();
-        let old = &running.local_node().addresses;
-        for link in 0..=super::MAX_LINK {
-            let (before, wanted) = (old.get(&link).copied(), self.local_node().addresses.get(&link).copied());
-            if before == wanted {
-                continue;
-            }
-            changed.push(key(link));
-            self.links.retain(|own| own.number != link);
-            match before {
-                None => {
-                    self.nodes[self.local].addresses.remove(&link);
-                    self.map.remove(&key(link));
-                }
-                Some(address) => {
-                    self.links.extend(running.links.iter().filter(|own| own.number == link).cloned());
-                    self.nodes[self.local].addresses.insert(link, address);
-                    // Names by construction valid.
-                    let _ = self.map.set(&key(link), Value::Str(address.to_string()));
-                    let _ =
-                        self.map.set(&format!("totem.interface.{link}.bindnetaddr"), Value::Str(address.to_string()));
-                }
-            }
-        }
-        self.links.sort_by_key(|link| link.number);
-        self.map.take_changes();
-        changed
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use crate::config::{Accounts, Config, Host, Mode, Parsed, Transport, parse};
@@ -151,20 +116,5 @@ mod tests {
         let mut again = parsed(&TEXT.replace("token: 3000", "crypto_hash: sha256"));
         let started = parsed(&TEXT.replace("knet", "udpu"));
         assert_eq!(again.keep_fixed(&started), ["totem.crypto_hash", "totem.transport"]);
-    }
-
-    #[test]
-    fn sockets_that_are_open_keep_their_addresses() {
-        let running = resolved(parsed(TEXT));
-        let mut moved = resolved(parsed(
-            &TEXT
-                .replace("10.0.0.1\n", "10.0.0.9\nring1_addr: 10.1.0.1\n")
-                .replace("10.0.0.2\n", "10.0.0.2\nring1_addr: 10.1.0.2\n"),
-        ));
-        assert_eq!(moved.keep_links(&running), ["nodelist.node.0.ring0_addr", "nodelist.node.0.ring1_addr"]);
-        assert_eq!(moved.links, running.links);
-        assert_eq!(moved.local_node().addresses, running.local_node().addresses);
-        assert_eq!(moved.map.get_str("nodelist.node.0.ring0_addr"), Some("10.0.0.1"));
-        assert_eq!(moved.nodes[1].addresses.len(), 2, "others have their new link");
     }
 }

@@ -32,6 +32,6 @@ pub struct Contacts {
     pub verified: BTreeSet<NodeId>,
     /// The listed hosts that answer pings.
     pub answering: BTreeSet<NodeId>,
-    /// An unlisted sender that lists this member and does not introduce itself, like releases up to 0.5.0.
+    /// An unlisted sender that lists this member and does not introduce itself.
     pub anonymous: Option<SocketAddr>,
 }

@@ -16,7 +16,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use rand::Rng;
 
-use super::sealed::{CHALLENGE, Envelope, Kind, NEWEST, OLDEST};
+use super::sealed::{CHALLENGE, Envelope, Kind, NEWEST};
 use crate::wire::NodeId;
 
 /// Numbers that are remembered per sender and link.
@@ -96,8 +96,6 @@ struct Peer {
     boot: Option<u64>,
     /// When that was proven.
     since: Duration,
-    /// The newest version that this boot supports.
-    reads: u8,
     /// When its last new packet came; `None` if none has come since it became unreachable.
     last: Option<Duration>,
     retired: VecDeque<u64>,
@@ -152,8 +150,8 @@ impl ReplayFilter {
         debug_assert_eq!(envelope.kind, Kind::Packet);
         let peer = self.peers.entry(envelope.from).or_default();
         if peer.boot == Some(envelope.boot) {
-            // No downgrade: this boot has proven that it supports the nonce-misuse-resistant version.
-            if envelope.version < peer.reads.min(NEWEST) {
+            // No downgrade: only initial packets lack the resistance to nonce misuse.
+            if envelope.version < NEWEST {
                 return Verdict::Replayed(None);
             }
             let window = peer.windows.entry(envelope.link).or_insert_with(ReplayWindow::new);
@@ -181,11 +179,9 @@ impl ReplayFilter {
         Verdict::Unproven(peer.challenge(now, random))
     }
 
-    /// The version for packets to a host; `None` if it has not been heard since it became unreachable: then it may run
-    /// any release.
-    pub(super) fn version(&self, host: NodeId) -> Option<u8> {
-        let peer = self.peers.get(&host).filter(|peer| peer.last.is_some())?;
-        Some(peer.reads.clamp(OLDEST, NEWEST))
+    /// Whether a host has been heard since it became unreachable. Until then it gets initial packets.
+    pub(super) fn is_heard(&self, host: NodeId) -> bool {
+        self.peers.get(&host).is_some_and(|peer| peer.last.is_some())
     }
 
     /// A host is unreachable.
@@ -195,12 +191,8 @@ impl ReplayFilter {
         }
     }
 
-    /// The payload of a challenge: a random value and, from version 2 on, the peer's boot id and the highest packet
-    /// number received from it.
+    /// The payload of a challenge: a random value, the peer's boot id, and the highest packet number received from it.
     pub(super) fn challenge_payload(&self, value: [u8; CHALLENGE], to: &Envelope) -> Bytes {
-        if to.reads < 2 {
-            return Bytes::copy_from_slice(&value);
-        }
         let peer = self.peers.get(&to.from);
         let top = match peer {
             Some(peer) if peer.retired.contains(&to.boot) => REPLACED,
@@ -264,7 +256,7 @@ impl ReplayFilter {
         }
         // Single use, so that the response itself cannot be replayed.
         peer.challenge = None;
-        (peer.reads, peer.last) = (envelope.reads, Some(now));
+        peer.last = Some(now);
         if peer.boot == Some(envelope.boot) {
             // Same boot: the windows must be kept.
             return Some(false);
@@ -290,7 +282,7 @@ impl Peer {
     /// Whether this packet's boot has been sending for longer than verification takes, while the verified boot is
     /// active too. Initial packets count, since a connected peer sends none.
     fn is_concurrent(&mut self, now: Duration, envelope: &Envelope) -> bool {
-        let boot = (envelope.version == envelope.reads.min(NEWEST)).then_some(envelope.boot);
+        let boot = (envelope.version == NEWEST).then_some(envelope.boot);
         let same = |it: &UnverifiedBoot| it.boot == boot && now.saturating_sub(it.last) <= CHALLENGE_TIMEOUT;
         let since = self.unverified.as_ref().filter(|it| same(it)).map_or(now, |it| it.since);
         self.unverified = Some(UnverifiedBoot { boot, since, last: now });
@@ -329,6 +321,7 @@ impl Peer {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::link::sealed::OLDEST;
     use proptest::prelude::*;
     use rand::SeedableRng;
     use rand::rngs::ChaCha12Rng;

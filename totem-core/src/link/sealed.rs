@@ -10,15 +10,15 @@
 //! Numbers are big endian. The first 32 bytes are authenticated with the rest. The key of a packet follows from the key
 //! file, the cluster's name, the sender and its boot by HKDF-SHA-256; the nonce is the link and the number.
 //!
-//! | version | defined by | sealed with |
+//! | version | used for | sealed with |
 //! | --- | --- | --- |
-//! | 1 | release 0.2.0, which writes 0 in byte 9 | ChaCha20-Poly1305 (RFC 8439) |
-//! | 2 | release 0.3.0 | AES-256-GCM-SIV (RFC 8452) |
+//! | 1 | initial packets | ChaCha20-Poly1305 (RFC 8439) |
+//! | 2 | all other packets | AES-256-GCM-SIV (RFC 8452) |
 //!
 //! A machine restored from a snapshot repeats its packet numbers and random values. In version 1 that is nonce reuse,
 //! which breaks confidentiality and authenticity (RFC 8439, section 4). In version 2 an eavesdropper learns only
-//! whether two packets are equal (RFC 8452, section 9). So version 1 is used only for peers that support no other, and
-//! for [initial packets](Secret::seal_initial) to peers whose version is unknown.
+//! whether two packets are equal (RFC 8452, section 9). So version 1 is used only for
+//! [initial packets](Secret::seal_initial), whose key depends on their content.
 
 use bytes::{BufMut, Bytes};
 use chacha20poly1305::aead::{Aead, Payload};
@@ -32,7 +32,7 @@ use super::crypto::{KEY_LENGTH, KeyTooShort, Refused};
 use crate::wire::NodeId;
 
 const MAGIC: [u8; 2] = *b"Mt";
-/// The oldest version, which every release reads.
+/// The version of initial packets.
 pub(super) const OLDEST: u8 = 1;
 /// The newest version that this release reads.
 pub(super) const NEWEST: u8 = 2;
@@ -211,12 +211,13 @@ impl Secret {
         self.derive(&[purpose, &envelope.from.0.to_be_bytes(), &envelope.boot.to_be_bytes()].concat())
     }
 
-    /// Seals a packet for a host of unknown release. It uses the oldest version and a boot id derived from the content,
-    /// so that no nonce is reused with different plaintexts. The receiver responds with a challenge.
+    /// Seals a packet for a host that has not been heard. It uses the oldest version and a boot id derived from the
+    /// content, so that no nonce is reused with different plaintexts. The receiver responds with a challenge.
     pub(super) fn seal_initial(&self, envelope: &Envelope, clear: &[u8]) -> Bytes {
+        let envelope = &Envelope { version: OLDEST, ..*envelope };
         let content = self.derive(&[&b"greeting"[..], &envelope.encode(self.name), clear].concat());
         let boot = content.iter().take(8).fold(0, |n, b| n << 8 | u64::from(*b));
-        self.seal(&mut Keys::default(), &Envelope { version: OLDEST, boot, number: 1, ..*envelope }, clear)
+        self.seal(&mut Keys::default(), &Envelope { boot, number: 1, ..*envelope }, clear)
     }
 
     /// Seals a clear packet. In the oldest version the envelope's number must not repeat on its link in this boot.
@@ -277,7 +278,7 @@ mod tests {
         assert!(Secret::new("c", &[1; 127]).is_err());
     }
 
-    /// What release 0.2.0 has written and reads: the clear packet "clear" with the number 7, and the key of
+    /// A recorded packet of version 1: the clear packet "clear" with the number 7, and the key of
     /// [`secret`]`("c", 1)`.
     #[test]
     fn the_oldest_version_stays_as_it_was() {
@@ -287,7 +288,6 @@ mod tests {
         let sealed: Vec<u8> = (0..written.len()).step_by(2).map(byte).collect();
         let old = Envelope { version: OLDEST, reads: OLDEST, ..envelope() };
         assert_eq!(secret("c", 1).open(&mut Keys::default(), &sealed), Ok((old, Bytes::from_static(b"clear"))));
-        // That release ignores the byte that says what the sender reads.
         assert_eq!(secret("c", 1).seal(&mut Keys::default(), &Envelope { reads: 0, ..old }, b"clear"), sealed);
     }
 

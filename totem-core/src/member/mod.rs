@@ -351,10 +351,19 @@ impl Member {
     /// # Errors
     /// An error of the group service; [`CsError::Exist`] if the member has already joined.
     pub fn join(&mut self, group: GroupName) -> Result<ConnectionId, CsError> {
+        self.join_as(self.process_id, group)
+    }
+
+    pub(crate) fn process_id(&self) -> u32 {
+        self.process_id
+    }
+
+    /// As [`join`](Self::join), under this process id.
+    pub(crate) fn join_as(&mut self, pid: u32, group: GroupName) -> Result<ConnectionId, CsError> {
         if self.joined.contains_key(&group) {
             return Err(CsError::Exist);
         }
-        let connection = self.groups.connect(self.process_id);
+        let connection = self.groups.connect(pid);
         if let Err(e) = self.groups.join(connection, group.clone(), false) {
             self.groups.disconnect(connection);
             return Err(e);

@@ -20,6 +20,5 @@ pub struct Signs {
     /// it if partitions act without quorum.
     pub ignore_paths: bool,
     /// What is lost with this member. If one of several members has to be excluded, those with higher numbers stay.
-    /// Leave it at 0 while a member runs release 0.5.0 or older.
     pub priority: u32,
 }

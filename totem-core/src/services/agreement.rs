@@ -99,14 +99,6 @@ impl Agreement {
         })
     }
 
-    /// Keeps a view that would bootstrap from acting, for want of a majority of so many voters.
-    pub(super) fn refuse_bootstrap(&mut self, voters: usize) {
-        debug_assert!(!self.is_active(), "an active view is refused");
-        if self.bootstrap.is_some() {
-            self.standing = Primary::NoMemory { remember: 0, needed: voters / 2 + 1 };
-        }
-    }
-
     pub(super) fn ring(&self) -> RingId {
         self.ring
     }

@@ -1,7 +1,7 @@
 //! Refuses a command if another with its idempotency key was ordered after the lookup of that key. [SV-22.2]
 //!
-//! The command is sent under a lock that nobody holds, which every release refuses. Without a conflict, the members of
-//! the view remove that guard before the command enters the log. So no replay depends on this check.
+//! The command is sent under a lock that nobody holds, so that the ledger would refuse it. Without a conflict, the
+//! members remove that guard before the command enters the log. So no replay depends on this check.
 
 use super::codec::Wire;
 use super::ledger::{Change, EncodedChange};
@@ -54,17 +54,6 @@ impl Services {
         (format!("{PREFIX}{digest:x}"), Token { ring: self.conflicts.view, grant: read })
     }
 
-    /// Whether no member of the view has release 0.5.0 or older.
-    fn all_check_conflicts(&self) -> bool {
-        let details = &self.screening.details;
-        !details.is_empty() && details.values().all(|details| details.leases.is_some())
-    }
-
-    /// Beside an older member, the sender removes the guard of a lookup in this view.
-    pub(super) fn sends_guard(&self, guard: &Guard) -> bool {
-        self.all_check_conflicts() || self.conflicts.unused_key(guard).is_none()
-    }
-
     /// Takes each change of a view, and returns what enters the log.
     pub(super) fn check_conflict(&mut self, mut next: EncodedChange) -> EncodedChange {
         self.conflicts.changes += 1;
@@ -73,7 +62,6 @@ impl Services {
             self.conflicts = Conflicts { view, changes: 1, forgotten: 1, ..Conflicts::default() };
         } else if let Change::Command(command) = &mut next.change
             && let Some(key) = command.guard.as_ref().and_then(|guard| self.conflicts.unused_key(guard))
-            && self.all_check_conflicts()
         {
             self.conflicts.insert(key);
             command.guard = None;

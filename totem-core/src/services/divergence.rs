@@ -90,7 +90,9 @@ impl Services {
         if !self.view.checks_mut().begin(number) || !self.is_open() || self.config.check_interval.is_none() {
             return;
         }
-        self.announce_formats();
+        if self.view.note_formats() {
+            self.send_extension(&Extension::Formats { typed: 2 });
+        }
         // Some members have not reported: they are slow, or do not have the state.
         for ((check, state), reports) in self.view.checks_mut().take_all_reports() {
             let is_open = (number.saturating_sub(OPEN_CHECKS)..number).contains(&check.number);

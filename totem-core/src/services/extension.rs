@@ -1,7 +1,6 @@
-//! Messages that releases up to 0.3.0 do not know. [SV-17.3]
+//! Messages that travel as a piece of the transfer with the serial 0, which no transfer has. [SV-17.3]
 //!
-//! Each travels as a piece of the transfer with the serial 0. There is no such transfer, so those releases ignore it.
-//! This one ignores unknown kinds, and bytes behind the fields that it knows.
+//! A member ignores unknown kinds, and bytes behind the fields that it knows.
 
 use super::codec::{Wire, wire};
 use super::message::Message;
@@ -47,7 +46,8 @@ pub(super) enum Extension {
     Behind {
         behind: bool,
     },
-    /// The newest format of typed values that the sender reads.
+    /// The newest format of typed values that the sender reads. Members of 0.6.0 hold back snapshots in format 2 until
+    /// all have announced it.
     Formats {
         typed: u8,
     },
@@ -102,7 +102,7 @@ impl Services {
             }
             Extension::Behind { behind } => self.on_behind(from, behind),
             Extension::Durable => self.on_durable(from),
-            Extension::Formats { typed } => self.on_formats(from, typed),
+            Extension::Formats { .. } => {}
             Extension::Timeout { patience } => self.retention.note_timeout(patience),
             Extension::Ages { ages } => self.on_ages(from, ages),
         }

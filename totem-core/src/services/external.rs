@@ -33,15 +33,12 @@ pub(super) struct External {
     /// Bytes of the commands that came with its last snapshot from elsewhere.
     inherited: usize,
     pub(super) checks: VecDeque<Check>,
-    /// Its first snapshot, with the number of steps, while some member may be unable to read that.
-    pub(super) held: Option<(u64, Bytes)>,
 }
 
 impl External {
     pub(super) fn replace(&mut self, kept: Buffered) {
         (self.inherited, self.kept, self.handed) = (kept.bytes, kept, None);
         self.checks.clear();
-        self.held = None;
     }
 
     pub(super) fn unapplied(&self) -> &[BufferedCommand] {
@@ -69,7 +66,7 @@ impl External {
     fn shorten(&mut self, steps: u64, snapshot: Bytes) -> Option<()> {
         let later = usize::try_from(self.steps.checked_sub(steps)?).ok()?;
         self.kept.compact(self.handed?.checked_sub(later)?, snapshot);
-        (self.handed, self.held) = (Some(later), None);
+        self.handed = Some(later);
         Some(())
     }
 }

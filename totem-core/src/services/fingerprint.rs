@@ -101,7 +101,7 @@ pub struct Report {
     pub(super) replay_differs: bool,
 }
 
-/// A report ends its message. Release 0.4.0 neither sends nor reads the last four fields, nor 0.5.0 the last two.
+/// A report ends its message. The last two or four fields are left out if they are empty.
 impl Wire for Report {
     fn put(&self, out: &mut Vec<u8>) {
         ((self.commands, self.replies), (self.content, self.state_version)).put(out);
@@ -126,7 +126,7 @@ impl Report {
     /// Marks its digests as those of typed values, which ignore order. It is compared only with other such reports.
     #[must_use]
     pub fn with_structure(mut self, replies: Structure, content: Structure) -> Self {
-        // Release 0.4.0 has other digests. It sees replies to other commands and no content, and compares nothing.
+        // Beside a report without structure, this shows replies to other commands and no content: nothing is compared.
         self.commands.0.number = !self.commands.0.number;
         self.typed = Some((replies, self.content.take().map(|value| Digest { value, structure: content })));
         self

@@ -35,6 +35,8 @@ pub struct Health {
     pub cluster: Option<ClusterId>,
     /// Members of its ring whose state belongs to another one.
     pub foreign: Vec<(NodeId, ClusterId)>,
+    /// Members of its ring that run a release before 0.6.0. They count as absent until they are upgraded to 0.6.0.
+    pub refused: Vec<NodeId>,
     /// What is wrong with its files, until it has the state again.
     pub defect: Option<Defect>,
     /// Since when the oldest write has been waiting for the disk.
@@ -83,6 +85,7 @@ impl Services {
             caught_up: self.status.is_up_to_date() && self.session().is_some() && self.is_stored(),
             cluster: self.status.cluster(),
             foreign: self.screening.foreign.clone(),
+            refused: self.releases.refused().iter().copied().collect(),
             defect: self.status.defect(),
             writing_since: self.disk.writing_since(),
             low_space: self.is_space_low(),

@@ -56,7 +56,7 @@ impl HelloState {
         self.details.insert(from, (serial, details));
     }
 
-    /// The details that came before this `Hello`; `None` from older releases.
+    /// The details that came before this `Hello`; `None` from a member that is [refused](super::releases).
     pub(super) fn take_details(&mut self, from: NodeId, hello: &Hello) -> Option<Details> {
         self.details.remove(&from).filter(|(serial, _)| *serial == hello.serial).map(|(_, details)| details)
     }

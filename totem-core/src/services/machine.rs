@@ -16,6 +16,7 @@ use super::local_lease::{LocalLease, Presence};
 use super::membership::Membership;
 use super::message::{Message, Messages};
 use super::mirror::Mirror;
+use super::releases::{self, Releases};
 use super::replays::Replays;
 use super::replica::Replica;
 use super::request::Operation;
@@ -37,7 +38,7 @@ use crate::member::{self, Member, Signal};
 use crate::ring::{Guarantee, Visit};
 use crate::wire::NodeId;
 use bytes::{Buf, Bytes};
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::fmt;
 use std::time::Duration;
 
@@ -64,6 +65,7 @@ pub struct Services {
     pub(super) outputs: VecDeque<Output>,
 
     pub(super) membership: Membership,
+    pub(super) releases: Releases,
     /// Everything that ends with the view.
     pub(super) view: ViewState,
 
@@ -130,6 +132,7 @@ impl Services {
             connection: None,
             outputs: VecDeque::new(),
             membership: Membership::default(),
+            releases: Releases::default(),
             view: ViewState::default(),
             hello_state: HelloState::default(),
             screening: Screening::default(),
@@ -230,13 +233,13 @@ impl Services {
     pub fn join(&mut self, member: &mut Member) -> Result<(), CsError> {
         self.failure_timeout = self.config.timing.length.min(member.config().ring.timers.token);
         member.carry_leases(self.config.timing.length);
-        let group = self.config.group.clone();
+        let (pid, group) = (releases::marked(member.process_id()), self.config.group.clone());
         // Members write a change when they apply it, and the answer waits for that.
         let batch_announcements = !self.config.durable;
         self.connection = Some(if self.config.short_way {
-            member.join_with_fast_path(group, batch_announcements)
+            member.join_with_fast_path(pid, group, batch_announcements)
         } else {
-            member.join(group)
+            member.join_as(pid, group)
         }?);
         Ok(())
     }
@@ -258,14 +261,11 @@ impl Services {
                 self.start_view_change();
             }
             member::Output::Group(change) if Some(change.to) == self.connection => {
-                let participants: BTreeSet<_> = change.members.iter().map(|member| member.node).collect();
-                if participants != *self.membership.participants() || self.membership.is_synchronised() {
-                    self.lease.note_absence(self.now, self.membership.participants(), &participants);
-                    self.membership.set_participants(participants);
-                    self.start_view_change();
-                }
+                self.releases = Releases::of(&change.members);
+                self.update_participants();
+                self.start_view_change();
             }
-            member::Output::Message { to, from, payload, .. } if Some(*to) == self.connection => {
+            member::Output::Message { to, from, payload, .. } if Some(*to) == self.connection && !self.releases.excludes(*from) => {
                 if let Err(error) = self.on_payload(*from, payload) {
                     self.emit(Event::Malformed { from: *from, error });
                 }

@@ -12,7 +12,8 @@ pub(super) struct Membership {
     is_synchronised: bool,
     /// In a transitional configuration, where delivery here does not imply delivery at all old members.
     is_transitional: bool,
-    /// The nodes in the group. They are those of this ring only once it is synchronised.
+    /// The nodes in the group that are not left out for their release. They are those of this ring only once it is
+    /// synchronised.
     participants: BTreeSet<NodeId>,
 }
 

@@ -88,6 +88,7 @@
 //! - [`Primary::Damaged`], most voters have damaged storage: restore a [`Backup`], or accept the loss with
 //!   [`Services::found`].
 //! - [`Primary::Foreign`], members have the states of different clusters: give each the right files, or none.
+//! - [`Health::refused`] names members: upgrade them to 0.6.0 first, or stop them.
 //! - A majority is permanently lost: make sure that its machines are off, then call [`Services::found`] on a survivor.
 //! - A lock holder was fenced: call [`Services::handle_fenced`], so that nobody waits for its lease.
 
@@ -111,7 +112,6 @@ mod expiries;
 mod extension;
 mod external;
 mod fingerprint;
-mod formats;
 mod health;
 mod hellos;
 mod idempotency;
@@ -131,6 +131,7 @@ mod output;
 mod persistence;
 mod provenance;
 mod recent;
+mod releases;
 mod replays;
 mod replica;
 mod request;

@@ -401,7 +401,7 @@ impl Services {
             }
         };
         let settled = requests.pending.front().and_then(|first| first.number).unwrap_or(number);
-        let guard = pending.request.guard.clone().filter(|guard| self.sends_guard(guard));
+        let guard = pending.request.guard.clone();
         let change = Change::Command(Command { session, number, settled, guard, operation });
         self.view.send(&Message::Propose { change }, Guarantee::Safe);
     }

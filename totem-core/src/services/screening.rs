@@ -1,5 +1,5 @@
-//! Which members' storage counts in a view. It precedes the [agreement](super::agreement), if all members have sent
-//! their details, and all conclude the same. [SV-19]
+//! Which members' storage counts in a view. It precedes the [agreement](super::agreement), and all members conclude
+//! the same. [SV-19]
 
 use super::codec::{Malformed, Wire, wire};
 use super::ledger::majority;
@@ -29,14 +29,11 @@ pub(super) struct Details {
     /// It takes no part in bootstrapping a cluster.
     pub(super) existing: bool,
     pub(super) state_version: u32,
-    /// `None` from release 0.4.0, and from drivers without commit records.
+    /// `None` from drivers without commit records.
     pub(super) provenance: Option<Provenance>,
     /// Its replica is a restored backup that no view has used.
     pub(super) restored: bool,
-    /// It runs release 0.4.0, which sends neither of these.
-    pub(super) is_older: bool,
-    /// `None` from releases up to 0.5.0.
-    pub(super) leases: Option<KnownLeases>,
+    pub(super) leases: KnownLeases,
     /// One of its states has replayed commands to another result.
     pub(super) replay_differs: bool,
     /// The nodes whose votes were about to change when its replica ended.
@@ -44,7 +41,7 @@ pub(super) struct Details {
 }
 
 /// What a member's replica says about leases that others may have forgotten. [SV-12.16]
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) struct KnownLeases {
     /// The sequence number of its last ring, which a provisional history omits.
     pub(super) ring: u64,
@@ -72,18 +69,15 @@ impl Wire for Details {
     fn put(&self, out: &mut Vec<u8>) {
         ((self.cluster, self.nonce), (self.unverified, self.damaged)).put(out);
         ((self.diverged, self.slow), (self.existing, self.state_version)).put(out);
-        ((self.provenance, self.restored), (self.leases, self.replay_differs)).put(out);
+        ((self.provenance, self.restored), (Some(self.leases), self.replay_differs)).put(out);
         self.announced.put(out);
     }
 
     fn take(from: &mut Bytes) -> Result<Self, Malformed> {
         let ((cluster, nonce), (unverified, damaged)) = Wire::take(from)?;
         let ((diverged, slow), (existing, state_version)) = Wire::take(from)?;
-        // The message of release 0.4.0 ends here.
-        let is_older = from.is_empty();
-        let (provenance, restored) = if is_older { (None, false) } else { Wire::take(from)? };
-        let (leases, replay_differs) = if from.is_empty() { (None, false) } else { Wire::take(from)? };
-        let announced = if from.is_empty() { BTreeSet::new() } else { Wire::take(from)? };
+        let ((provenance, restored), (leases, replay_differs)) = <(_, (Option<_>, _))>::take(from)?;
+        let (leases, announced) = (leases.ok_or(Malformed::Short { what: "the details" })?, Wire::take(from)?);
         Ok(Self {
             cluster,
             nonce,
@@ -95,7 +89,6 @@ impl Wire for Details {
             state_version,
             provenance,
             restored,
-            is_older,
             leases,
             replay_differs,
             announced,
@@ -105,7 +98,7 @@ impl Wire for Details {
 
 type Hellos = BTreeMap<NodeId, Hello>;
 
-/// The result. The default is that of a view with members of older releases.
+/// The result.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Screening {
     /// Those of the members that take part.
@@ -125,6 +118,8 @@ pub(super) struct Screening {
     pub(super) regrant: bool,
     /// The longest wait for a session that some member remembers.
     pub(super) longest_wait: Duration,
+    /// A member that is left out for its release has a replica, which a bootstrap would discard.
+    excludes_state: bool,
 }
 
 fn has_history(hello: &Hello) -> bool {
@@ -137,13 +132,17 @@ fn nodes(hellos: &Hellos, test: impl Fn(&Hello) -> bool) -> BTreeSet<NodeId> {
 
 impl Screening {
     /// Removes the members that do not take part from `hellos`, and leaves only the histories that count.
-    pub(super) fn of(me: NodeId, hellos: &mut Hellos, details: BTreeMap<NodeId, Details>) -> Self {
-        let mut screening = Self { details, ..Self::default() };
-        // Release 0.4.0 does not know the rules that use the provenance, and all members must conclude the same.
+    pub(super) fn of(
+        me: NodeId,
+        hellos: &mut Hellos,
+        details: BTreeMap<NodeId, Details>,
+        excludes_state: bool,
+    ) -> Self {
+        let mut screening = Self { details, excludes_state, ..Self::default() };
         let has_provenance = screening.details.values().all(|details| details.provenance.is_some())
             && hellos.values().all(|hello| hello.remember);
         // A member without a disk must not make the others accept the loss of what they have stored.
-        if hellos.values().any(|hello| hello.remember) && !screening.details.values().any(|details| details.is_older) {
+        if hellos.values().any(|hello| hello.remember) {
             hellos.values_mut().for_each(|hello| hello.remember = true);
         }
         if has_provenance {
@@ -163,13 +162,11 @@ impl Screening {
 
     /// A provisional history loses against that of a later ring, however long it is.
     fn consider_leases(&mut self, hellos: &mut Hellos) {
-        let all: Option<BTreeMap<_, _>> = self.details.iter().map(|(node, it)| Some((*node, it.leases?))).collect();
-        let Some(all) = all else { return };
-        self.longest_wait = all.values().map(|leases| leases.wait).max().unwrap_or_default();
+        self.longest_wait = self.details.values().map(|details| details.leases.wait).max().unwrap_or_default();
         let provisional = nodes(hellos, |hello| hello.history.is_some_and(History::is_provisional));
-        let latest = provisional.iter().map(|node| all[node].ring).max();
+        let latest = provisional.iter().map(|node| self.details[node].leases.ring).max();
         for (node, hello) in hellos {
-            if provisional.contains(node) && Some(all[node].ring) < latest {
+            if provisional.contains(node) && Some(self.details[node].leases.ring) < latest {
                 hello.history = Some(History::UNKNOWN);
             }
         }
@@ -336,6 +333,7 @@ impl Screening {
         } else if (waits_for_all && any(|details| details.damaged || details.unverified.is_some()))
             || !self.undecided_votes(hellos, best).is_empty()
             || (lost == present && any(|details| details.existing))
+            || self.excludes_state
         {
             Some(Primary::NoMemory { remember, needed })
         } else {
@@ -351,10 +349,8 @@ impl Screening {
         let has_moved = majority(&best.voters, copies);
         let is_trusted = |node: &NodeId| has_copy(node) && (has_moved || has_history(&hellos[node]));
         let lost = best.voters.iter().filter(|node| hellos.contains_key(node) && !is_trusted(node)).count();
-        // Older releases do not know this rule, and all members must conclude the same.
-        let applies = best.remember && self.details.values().all(|details| details.leases.is_some());
         // With more than half lost, `possible_loss` is not enough: a member without a disk turns it off.
-        if !applies || !best.voters.len().is_multiple_of(2) || lost * 2 < best.voters.len() {
+        if !best.remember || !best.voters.len().is_multiple_of(2) || lost * 2 < best.voters.len() {
             return BTreeSet::new();
         }
         // A copy with other voters is older than the best one, which knows what became of its announcements.
@@ -385,10 +381,8 @@ impl Screening {
         self.details.get(&node).is_some_and(|details| details.diverged)
     }
 
-    /// Always `false` beside a release that cannot read this, since all members must choose the same source.
     pub(super) fn replay_differs(&self, node: NodeId) -> bool {
         self.details.get(&node).is_some_and(|details| details.replay_differs)
-            && self.details.values().all(|details| details.leases.is_some())
     }
 
     /// Whether a member that is behind gets the whole state, even if the changes that it lacks are remembered.
@@ -403,22 +397,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn details_extend_those_of_release_0_4() {
-        let old = [0, 7, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 1, 3, 0, 0, 0];
-        let details = Details { nonce: 7, damaged: true, existing: true, state_version: 3, ..Details::default() };
-        assert_eq!(Details::decoded(old.to_vec().into()), Ok(Details { is_older: true, ..details.clone() }));
-        let details = Details { provenance: Some(Provenance::default()), restored: true, ..details };
-        assert!(details.encoded().starts_with(&old));
-        assert_eq!(Details::decoded(details.encoded().into()), Ok(details));
-    }
-
-    #[test]
-    fn details_extend_those_of_release_0_5() {
-        let old = [0; 20];
-        assert_eq!(Details::decoded(old.to_vec().into()), Ok(Details::default()));
-        let leases = Some(KnownLeases { ring: 8, wait: Duration::from_secs(2) });
-        let details = Details { leases, ..Details::default() };
-        assert!(details.encoded().starts_with(&old));
-        assert_eq!(Details::decoded(details.encoded().into()), Ok(details));
+    fn details_have_the_layout_of_release_0_6_and_shorter_ones_are_malformed() {
+        let leases = KnownLeases { ring: 8, wait: Duration::from_secs(2) };
+        let details =
+            Details { nonce: 7, damaged: true, existing: true, state_version: 3, leases, ..Details::default() };
+        let head = [0, 7, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 1, 3, 0, 0, 0, 0, 0, 1];
+        let bytes = Bytes::from([&head[..], &leases.encoded(), &[0; 5]].concat());
+        assert_eq!(details.encoded(), bytes);
+        assert!((0..bytes.len()).all(|len| Details::decoded(bytes.slice(..len)).is_err()));
+        assert_eq!(Details::decoded(bytes), Ok(details));
     }
 }

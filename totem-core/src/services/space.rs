@@ -1,6 +1,6 @@
 //! The members' disk space: what they report, which requests fit, and who may overwrite its file. [SV-17.9]
 //!
-//! A request is held back or refused before it is sent, so members of all releases apply the same changes.
+//! A request is held back or refused before it is sent, so all members apply the same changes.
 
 use super::announcements::ANNOUNCEMENT_PREFIX;
 use super::codec::wire;
@@ -208,7 +208,7 @@ impl Services {
         self.save_if_due();
     }
 
-    /// The report of a member of this view. Older releases send none.
+    /// The report of a member of this view. One without a known capacity sends none.
     fn space_of(&self, node: &NodeId) -> Option<&SpaceReport> {
         let run = self.view.hellos().get(node)?.run;
         self.space.reports.get(node).filter(|report| report.run == run)
@@ -238,12 +238,7 @@ impl Services {
         let passes = |node: &&NodeId| self.space_of(node).map_or_else(|| stored(node).is_some(), test);
         let (ledger, mut passing) = (&self.replica.ledger, others.filter(passes));
         // Each of two voters stores every change, but those from before they became two may be on other disks.
-        // Older releases may not repair a damaged member without a majority.
-        let has_all = |node| {
-            ledger.voters.contains(node)
-                && stored(node).is_some_and(|at| at >= ledger.voters_changed)
-                && self.space_of(node).is_some()
-        };
+        let has_all = |node| ledger.voters.contains(node) && stored(node).is_some_and(|at| at >= ledger.voters_changed);
         majority(&ledger.voters, passing.clone())
             || (ledger.voters.len() == 2 && passing.any(has_all) && !self.has_written_removal())
     }

@@ -12,8 +12,9 @@ impl Services {
     /// Asks for a term as soon as all members have the state. They all do so at the same position in the total order.
     /// [SV-18.1] rule 2
     pub(super) fn begin_term(&mut self) {
-        // Members of another cluster would never ask for it.
-        let whole = self.view.agreement().is_some_and(Agreement::is_whole) && self.screening.foreign.is_empty();
+        // Members that are left out would never ask for it.
+        let has_all = self.screening.foreign.is_empty() && !self.releases.excludes_unmarked();
+        let whole = self.view.agreement().is_some_and(Agreement::is_whole) && has_all;
         if self.config.short_way && self.view.term().is_none() && whole && self.is_open() {
             // All members have the same history here, so they derive the same name without another round.
             self.view.begin_term(self.replica.history.chain as u64);

@@ -38,8 +38,17 @@ impl Services {
             return self.membership.begin_transition();
         }
         self.membership.install(change.ring);
+        self.releases = self.releases.in_next_ring();
+        self.update_participants();
         self.end_view();
         self.lease.enter_ring(self.now);
+    }
+
+    /// A member that is left out counts as absent from here on.
+    pub(super) fn update_participants(&mut self) {
+        let participants = self.releases.participants();
+        self.lease.note_absence(self.now, self.membership.participants(), &participants);
+        self.membership.set_participants(participants);
     }
 
     /// The view is over: nothing changes until the members of the next one have agreed.
@@ -58,14 +67,18 @@ impl Services {
         is_pending && self.status.is_new()
     }
 
-    /// Starts a view change by sending this member's `Hello`.
+    /// Ends the view, and begins the exchange of `Hello`s.
     pub(super) fn start_view_change(&mut self) {
         if !self.membership.is_synchronised() {
             return;
         }
         // Stop applying changes before reading the history, or the `Hello` would be stale when it is delivered.
         self.end_view();
-        if !self.membership.contains(self.me) {
+        self.send_hello();
+    }
+
+    fn send_hello(&mut self) {
+        if !self.membership.is_synchronised() || !self.membership.contains(self.me) || !self.releases.is_complete() {
             return;
         }
         let ledger = &self.replica.ledger;
@@ -98,10 +111,9 @@ impl Services {
             state_version: self.config.state_version,
             provenance,
             restored,
-            is_older: false,
             announced: self.announcements().map(|(node, _)| node).collect(),
             replay_differs: self.replays.changed().next().is_some(),
-            leases: Some(KnownLeases { ring: self.replica.history.at.ring, wait: self.replica.ledger.longest_wait() }),
+            leases: KnownLeases { ring: self.replica.history.at.ring, wait: self.replica.ledger.longest_wait() },
         }
     }
 
@@ -112,7 +124,18 @@ impl Services {
 
     pub(super) fn on_hello(&mut self, from: NodeId, hello: Hello) {
         let details = self.hello_state.take_details(from, &hello);
-        if !self.membership.is_current(from, &hello) || !self.view.add_hello(from, hello, details) {
+        if !self.membership.is_current(from, &hello) {
+            return;
+        }
+        if self.releases.note_hello(from, &hello, details.is_some()) {
+            if self.releases.excludes_unmarked() {
+                // The next `Hello`s name fewer members than the group has, so those that are left out ignore them.
+                self.update_participants();
+                return self.start_view_change();
+            }
+            self.send_hello();
+        }
+        if !details.is_some_and(|details| self.view.add_hello(from, hello, details)) {
             return;
         }
         // Wait for all, not for a majority: each member computes the agreement by itself, and needs the same input.
@@ -132,20 +155,13 @@ impl Services {
 
     /// Decides once all `Hello`s are delivered.
     fn agree(&mut self) -> Option<Agreement> {
-        let screening = self.view.screen(self.me);
-        let is_screened = screening.is_some();
-        self.screening = screening.unwrap_or_default();
+        self.screening = self.view.screen(self.me, self.releases.excludes_state())?;
         // The replica may be the wrong one, so it is not read again until a primary view has committed it. After a tie
         // a restored backup is exempt: that was put here on purpose.
         if self.screening.is_outnumbered || (self.screening.blocked == Some(Primary::Foreign) && !self.is_restored()) {
             self.committed.distrust();
         }
-        let mut agreement = Agreement::of(self.view.hellos(), &self.screening)?;
-        // Older releases take this member for one without memory, and would go on without what it has.
-        if !is_screened && self.status.defect().is_some() {
-            agreement.refuse_bootstrap(self.voters().len());
-        }
-        Some(agreement)
+        Agreement::of(self.view.hellos(), &self.screening)
     }
 
     /// The replica is the one that the members have agreed on, or is about to become that. `is_replaced`: a snapshot

@@ -95,7 +95,7 @@ fn digest<T: Serialize>(value: &T) -> (u64, u64) {
     (digest.unordered, digest.ordered)
 }
 
-/// A state or reply comes back unchanged. A request is accepted exactly if release 0.4.0 reads it back unchanged.
+/// A state or reply comes back unchanged. A request is accepted exactly if `ciborium` reads it back unchanged.
 fn assert_round_trip<T: Serialize + DeserializeOwned + PartialEq + Debug>(value: T) {
     let bytes = saved(&value).unwrap();
     for back in [decode_lossless::<T>(&bytes).unwrap(), decode_reply(&bytes).unwrap()] {
@@ -362,12 +362,12 @@ impl<'de, const METHOD: u8> Deserialize<'de> for Parsed<METHOD> {
 }
 
 #[test]
-fn long_strings_are_read_by_every_method_and_release_0_5_0_can_apply_them() {
+fn long_strings_are_read_by_every_method() {
     fn check<T: Serialize + DeserializeOwned + PartialEq>(value: T, format: u8) {
         assert!(decode::<T>(&encode(&value).unwrap()).unwrap() == value);
         let mut state = Vec::new();
         encode_any_format(&value, &mut state).unwrap();
-        for bytes in [state.into(), encode_command(&value).unwrap()] {
+        for (bytes, format) in [(state.into(), format), (encode(&value).unwrap(), 1)] {
             assert_eq!(bytes[0], format);
             assert!(decode_lossless::<T>(&bytes).unwrap() == value && decode_reply::<T>(&bytes).unwrap() == value);
         }

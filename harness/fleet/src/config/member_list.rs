@@ -128,7 +128,7 @@ impl Roster {
         Bytes::from_static(PREFIX)
     }
 
-    /// Applies a member entry: resolved addresses, then configured ones prefixed with `@`, which older releases ignore.
+    /// Applies a member entry: resolved addresses, then configured ones prefixed with `@`.
     fn apply_entry(&mut self, name: String, addresses: &[u8]) {
         let text = String::from_utf8_lossy(addresses);
         let addresses: Vec<SocketAddr> = text.split_whitespace().filter_map(|one| one.parse().ok()).collect();

@@ -75,13 +75,6 @@ pub(crate) enum Failure {
     Codec(#[from] CodecError),
 }
 
-/// A whole snapshot.
-pub(crate) struct Saved {
-    pub(crate) bytes: Bytes,
-    /// Release 0.4.0 cannot read it.
-    pub(crate) needs_upgrade: bool,
-}
-
 /// What a [`StateTask`] runs: an [`AsyncState`], or a typed state, whose every step can fail.
 pub(crate) trait TaskState: Send + 'static {
     /// Applies a command, and adds the reply to the digest.
@@ -92,11 +85,11 @@ pub(crate) trait TaskState: Send + 'static {
         digest: &mut Fingerprint,
     ) -> impl Future<Output = Result<Reply, Failure>> + Send;
 
-    fn save(&self) -> Result<Saved, CodecError>;
+    fn save(&self) -> Result<Bytes, CodecError>;
 
     /// Saves the state before its first command.
     fn save_initial(&self) -> Result<Bytes, CodecError> {
-        Ok(self.save()?.bytes)
+        Ok(self.save()?)
     }
 
     fn load(&mut self, snapshot: Bytes) -> Result<(), Failure>;
@@ -120,8 +113,8 @@ impl<S: AsyncState> TaskState for S {
         Ok(reply)
     }
 
-    fn save(&self) -> Result<Saved, CodecError> {
-        Ok(Saved { bytes: self.snapshot().collect::<Vec<_>>().concat().into(), needs_upgrade: false })
+    fn save(&self) -> Result<Bytes, CodecError> {
+        Ok(self.snapshot().collect::<Vec<_>>().concat().into())
     }
 
     fn load(&mut self, snapshot: Bytes) -> Result<(), Failure> {
@@ -251,13 +244,10 @@ impl<S: TaskState> StateTask<S> {
         if schedule.has_failed || saved.is_err() {
             self.set_snapshot_error(saved.as_ref().err());
         }
-        let size = saved.as_ref().map_or(schedule.size + schedule.applied, |saved| saved.bytes.len());
+        let size = saved.as_ref().map_or(schedule.size + schedule.applied, Bytes::len);
         *schedule = Schedule { size, applied: 0, due: size + 64 * OVERHEAD, has_failed: saved.is_err() };
-        let Ok(Saved { bytes, needs_upgrade }) = saved else { return };
-        self.mailbox.submit(move |core| match needs_upgrade {
-            true => core.services.handle_upgraded_snapshot(&name, steps, bytes),
-            false => core.services.handle_snapshot(&name, steps, bytes),
-        });
+        let Ok(bytes) = saved else { return };
+        self.mailbox.submit(move |core| core.services.handle_snapshot(&name, steps, bytes));
     }
 
     fn set_snapshot_error(&self, error: Option<&CodecError>) {

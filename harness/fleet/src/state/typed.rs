@@ -1,9 +1,8 @@
 //! Replicated state with typed commands, replies and snapshots, and idempotency keys.
 
-use super::task::{Failure, Reply, Saved, TaskState, Work};
+use super::task::{Failure, Reply, TaskState, Work};
 use crate::codec::{
-    Format, Schema, decode_lossless, decode_reply, encode_any_format, encode_command, encode_unchecked, mix, result,
-    undecodable,
+    Schema, decode_lossless, decode_reply, encode, encode_any_format, encode_unchecked, mix, result, undecodable,
 };
 use crate::runtime::clock::Clock;
 use crate::{Bytes, CodecError, Context, Fleet, JoinError, Outcome, Refusal, Replicated, Request, RequestError, trace};
@@ -95,16 +94,16 @@ impl<S: StateMachine> TaskState for Machine<S> {
         reply.map(Ok)
     }
 
-    fn save(&self) -> Result<Saved, CodecError> {
+    fn save(&self) -> Result<Bytes, CodecError> {
         let mut bytes = self.keys.snapshot();
-        let needs_upgrade = encode_any_format(&self.state, &mut bytes)? != Format::One;
-        Ok(Saved { bytes: bytes.into_boxed_slice().into(), needs_upgrade })
+        encode_any_format(&self.state, &mut bytes)?;
+        Ok(bytes.into_boxed_slice().into())
     }
 
-    /// Release 0.4.0 has applied stored commands to whatever the initial value reads back as.
+    /// In directories of release 0.4.0, the stored commands apply to whatever the initial value reads back as.
     fn save_initial(&self) -> Result<Bytes, CodecError> {
         let unchecked = |_| Ok([self.keys.snapshot(), encode_unchecked(&self.state)?].concat().into());
-        self.save().map(|saved| saved.bytes).or_else(unchecked)
+        self.save().or_else(unchecked)
     }
 
     fn load(&mut self, snapshot: Bytes) -> Result<(), Failure> {
@@ -181,7 +180,7 @@ impl<S: StateMachine> TypedState<S> {
     }
 
     async fn send(&self, key: Option<&[u8]>, command: &S::Command) -> Result<S::Reply, RequestError> {
-        let bytes = IdempotencyTable::command(key, &encode_command(command)?);
+        let bytes = IdempotencyTable::command(key, &encode(command)?);
         let request = Request::command(self.raw.name(), bytes).since_version(S::since_version(command));
         let request = if S::frees_space(command) { request.frees_space() } else { request };
         let reply = match key {

@@ -58,7 +58,7 @@ fn is_of_services(trouble: &Trouble) -> bool {
     use Trouble::{Damaged, Differs, DiskHangs, Foreign, Stopped};
     matches!(trouble, DiskHangs { .. } | Damaged { .. } | Foreign { .. } | Stopped { .. } | Differs { .. })
         || matches!(trouble, Trouble::Lagging { .. } | Trouble::ReplayDiffers { .. } | Trouble::ReplayUnverified { .. })
-        || matches!(trouble, Trouble::LowSpace { .. })
+        || matches!(trouble, Trouble::LowSpace { .. } | Trouble::UnsupportedRelease { .. })
 }
 
 impl Core {
@@ -81,6 +81,8 @@ impl Core {
         for (node, theirs) in health.foreign {
             troubles.push(Trouble::Foreign { member: roster.name(node), theirs, ours: health.cluster });
         }
+        troubles
+            .extend(health.refused.into_iter().map(|node| Trouble::UnsupportedRelease { member: roster.name(node) }));
         for (state, fault) in health.stopped {
             self.state_tasks.remove(&state);
             troubles.push(Trouble::Stopped { state, fault });

@@ -66,6 +66,13 @@ pub enum Trouble {
         /// This member's fleet, if it has a state.
         ours: Option<ClusterId>,
     },
+    /// Another member runs a release before 0.6.0. It counts as missing, and does nothing while it is connected to
+    /// this member. The same goes for members of 0.6.0 beside it.
+    #[non_exhaustive]
+    UnsupportedRelease {
+        /// The other member.
+        member: String,
+    },
     /// A replicated state has stopped on this member, which has released its leases.
     #[non_exhaustive]
     Stopped {
@@ -181,6 +188,9 @@ impl fmt::Display for Trouble {
                  is wrong with its own directory, or an empty one",
                 ours.map_or_else(|| "none yet".to_owned(), |ours| format!("the fleet {ours}"))
             ),
+            Self::UnsupportedRelease { member } => {
+                write!(f, "{member} is refused, because it runs release 0.5.0 or older: upgrade it to 0.6.0 first")
+            }
             Self::Stopped { state, fault } => {
                 write!(f, "the state '{state}' has stopped at this member: {fault}. Correct that, and restart it")
             }

@@ -12,7 +12,7 @@
 //! NAME.new           the next content of a file
 //! ```
 //!
-//! Releases up to 0.3.0 have only the first three, and ignore the others.
+//! Directories of releases up to 0.3.0 have only the first three.
 
 #[cfg(test)]
 mod crashes;

@@ -66,7 +66,7 @@ async fn a_retry_gets_the_reply_of_an_evicted_key_while_new_keys_wait() {
     world.run(here.command(&0)).await.unwrap();
     world.cut_off = Some(2);
     assert_eq!(world.run(here.command_once("payment", &100)).await, Ok(100));
-    // As from members of release 0.5.0, which have no rate limit.
+    // Raw commands bypass the rate limit.
     for n in 0..18 {
         let command = IdempotencyTable::command(Some(&vec![n; 1_000_000]), &[1, 0]);
         world.run(world.fleet(0).request(Request::command("typed/it", command))).await.done().unwrap();

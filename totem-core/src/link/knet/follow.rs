@@ -51,8 +51,8 @@ impl Knet {
         let body =
             Body::Ping(Heartbeat { link, time: packet::stamp(now, None), sequence: self.sequence, timed: false });
         let clear = Packet { from: self.me, max_version: packet::VERSION, body }.encode();
-        let version = self.replay.version(id);
-        let datagram = self.seal(id, link, version, Kind::Packet, &clear);
+        let is_heard = self.replay.is_heard(id);
+        let datagram = self.seal(id, link, is_heard, Kind::Packet, &clear);
         self.outputs.push_back(Output::Transmit { link, to: from, datagram });
     }
 }

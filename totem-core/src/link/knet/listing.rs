@@ -27,9 +27,8 @@ pub(super) fn number_of(key: u8) -> u8 {
 
 impl Knet {
     /// From here on, [`reconfigure`](Self::reconfigure) keeps old addresses and links in use until the new ones answer.
-    /// For that the driver keeps all [`sockets`](Self::sockets) open, and says [at which one](Self::handle_datagram_at)
-    /// a datagram has come. `interface_mtu` is as in [`Settings`](super::Settings), for the links of the next
-    /// configuration.
+    /// For that the driver keeps all [`sockets`](Self::sockets) open, and says at which one a datagram has come.
+    /// `interface_mtu` is as in [`Settings`](super::Settings), for the links of the next configuration.
     pub fn hand_over(&mut self, interface_mtu: BTreeMap<u8, u32>) {
         (self.hands_over, self.interface_mtu) = (true, interface_mtu);
     }

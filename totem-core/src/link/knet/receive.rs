@@ -11,7 +11,7 @@ use crate::link::crypto::{Opened, Refused};
 use crate::link::heartbeat::Change;
 use crate::link::packet::{self, Body, Data, Heartbeat, Packet};
 use crate::link::replay::Verdict;
-use crate::link::sealed::{CHALLENGE, Envelope, Kind};
+use crate::link::sealed::{CHALLENGE, Envelope, Kind, NEWEST};
 use crate::quorum::Level;
 use crate::wire::NodeId;
 
@@ -21,12 +21,7 @@ impl Knet {
         self.receive(now, None, from, datagram);
     }
 
-    /// Takes a datagram with the number of its [socket](Self::sockets), which tells old paths from new ones while links
-    /// [change](Self::hand_over).
-    pub fn handle_datagram_at(&mut self, now: Duration, socket: u8, from: SocketAddr, datagram: &Bytes) {
-        self.receive(now, Some(socket), from, datagram);
-    }
-
+    /// The number of the [socket](Self::sockets) tells old paths from new ones while links [change](Self::hand_over).
     /// Returns false for queries and introductions, which say nothing about a link.
     pub(in crate::link) fn receive(
         &mut self,
@@ -51,6 +46,11 @@ impl Knet {
                 return true;
             }
         };
+        if envelope.is_some_and(|envelope| envelope.reads < NEWEST) {
+            self.refusals.malformed += 1;
+            self.warn_unreadable(now, from, "has a cipher that is no longer supported: upgrade it to 0.6.0 first");
+            return true;
+        }
         if self.handle_contact(now, from, envelope.as_ref(), &clear) {
             return false;
         }

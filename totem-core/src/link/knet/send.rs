@@ -14,7 +14,7 @@ use super::{FORCED_PING, Knet, Output, STAMPS, TARGET};
 use crate::config::LinkMode;
 use crate::link::crypto::Guard;
 use crate::link::packet::{self, Body, Data, Heartbeat, Packet};
-use crate::link::sealed::{Envelope, Kind, NEWEST, OLDEST};
+use crate::link::sealed::{Envelope, Kind, NEWEST};
 use crate::link::window::{MAX_FRAGMENTS, MAX_MESSAGE};
 use crate::wire::NodeId;
 
@@ -48,12 +48,12 @@ impl Knet {
         }
         let packets = self.fragments(&message, to.is_none());
         // With Corosync's encryption, all hosts and links get the same bytes. With native encryption, they differ for
-        // each link and version.
-        let mut sealed: BTreeMap<(u8, Option<u8>), Vec<Bytes>> = BTreeMap::new();
+        // each link, and for hosts that have not been heard.
+        let mut sealed: BTreeMap<(u8, bool), Vec<Bytes>> = BTreeMap::new();
         let own = matches!(self.slots.sending(), Some(Guard::Own(_)));
         let plain = self.slots.sending().is_none();
         for id in targets {
-            let version = self.replay.version(id);
+            let is_heard = self.replay.is_heard(id);
             for link in self.links_to(now, id) {
                 let Some(path) = self.path_mut(id, link) else { continue };
                 path.detection.note_message(message.len());
@@ -61,9 +61,9 @@ impl Knet {
                 let datagrams: &[Bytes] = if plain {
                     &packets
                 } else {
-                    sealed.entry(if own { (link, version) } else { (0, None) }).or_insert_with(|| {
+                    sealed.entry(if own { (link, is_heard) } else { (0, false) }).or_insert_with(|| {
                         let to = to.unwrap_or(ALL);
-                        packets.iter().map(|clear| self.seal(to, link, version, Kind::Packet, clear)).collect()
+                        packets.iter().map(|clear| self.seal(to, link, is_heard, Kind::Packet, clear)).collect()
                     })
                 };
                 for datagram in datagrams {
@@ -114,9 +114,9 @@ impl Knet {
             .collect()
     }
 
-    /// Encrypts a packet for one host, or for all. `version` applies to native encryption; without one, this makes an
+    /// Encrypts a packet for one host, or for all. With native encryption, a host that has not been heard gets an
     /// initial packet.
-    pub(super) fn seal(&mut self, to: NodeId, link: u8, version: Option<u8>, kind: Kind, clear: &Bytes) -> Bytes {
+    pub(super) fn seal(&mut self, to: NodeId, link: u8, is_heard: bool, kind: Kind, clear: &Bytes) -> Bytes {
         match self.slots.sending() {
             None => clear.clone(),
             Some(Guard::Stock(protection)) => {
@@ -126,9 +126,10 @@ impl Knet {
             }
             Some(Guard::Own(secret)) => {
                 let mut envelope =
-                    Envelope { version: OLDEST, reads: NEWEST, kind, from: self.me, to, link, boot: 0, number: 0 };
-                let Some(version) = version else { return secret.seal_initial(&envelope, clear) };
-                envelope.version = version;
+                    Envelope { version: NEWEST, reads: NEWEST, kind, from: self.me, to, link, boot: 0, number: 0 };
+                if !is_heard {
+                    return secret.seal_initial(&envelope, clear);
+                }
                 (envelope.boot, envelope.number) = self.replay.number(link, &mut self.random.0);
                 self.slots.seal_native(&envelope, clear).unwrap_or_default()
             }
@@ -155,12 +156,12 @@ impl Knet {
 
     /// Sends a packet about a link over that link, even if it is down.
     pub(super) fn transmit(&mut self, id: NodeId, link: u8, clear: &Bytes) {
-        self.transmit_kind(id, link, self.replay.version(id), Kind::Packet, clear);
+        self.transmit_kind(id, link, self.replay.is_heard(id), Kind::Packet, clear);
     }
 
-    fn transmit_kind(&mut self, id: NodeId, link: u8, version: Option<u8>, kind: Kind, clear: &Bytes) {
+    fn transmit_kind(&mut self, id: NodeId, link: u8, is_heard: bool, kind: Kind, clear: &Bytes) {
         let Some((socket, to)) = self.way(id, link) else { return };
-        let datagram = self.seal(id, number_of(link), version, kind, clear);
+        let datagram = self.seal(id, number_of(link), is_heard, kind, clear);
         self.outputs.push_back(Output::Transmit { link: socket, to, datagram });
     }
 
@@ -168,7 +169,7 @@ impl Knet {
     /// encryption has these.
     pub(super) fn transmit_proof(&mut self, to: &Envelope, link: u8, kind: Kind, content: &Bytes) {
         if matches!(self.slots.sending(), Some(Guard::Own(_))) {
-            self.transmit_kind(to.from, link, Some(to.reads.min(NEWEST)), kind, content);
+            self.transmit_kind(to.from, link, true, kind, content);
         }
     }
 

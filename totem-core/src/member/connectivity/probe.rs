@@ -56,7 +56,7 @@ pub(super) struct Report {
     /// Its votes, and how many it thinks a set of members needs.
     pub(super) votes: u32,
     pub(super) quorum: u32,
-    /// See [`Signs::priority`](crate::member::Signs::priority). Release 0.5.0 and older ones send none.
+    /// See [`Signs::priority`](crate::member::Signs::priority). It is 0 in a probe that ends before it.
     pub(super) priority: u32,
     /// Known to understand probes.
     pub(super) supporting: Set,
@@ -191,8 +191,8 @@ mod tests {
         let current = [&expected[..], &[9, 0, 0, 0]].concat();
         assert_eq!(probe.encoded(NodeId(2)), current);
         assert_eq!(Probe::decoded(&current).as_ref(), Some(&probe));
-        let older = Probe { report: Report { priority: 0, ..probe.report }, ..probe };
-        assert_eq!(Probe::decoded(&expected), Some(older));
+        let short = Probe { report: Report { priority: 0, ..probe.report }, ..probe };
+        assert_eq!(Probe::decoded(&expected), Some(short));
         (0..expected.len()).for_each(|end| assert_eq!(Probe::decoded(&expected[..end]), None));
         assert_eq!(flags.behind(&[])[..], *b"mtc\x06");
     }

@@ -111,6 +111,7 @@ impl Member {
     /// Joins a group of services that support the fast path. They exchange [`Signal`]s with the member from here on.
     pub(crate) fn join_with_fast_path(
         &mut self,
+        pid: u32,
         group: GroupName,
         batch_announcements: bool,
     ) -> Result<ConnectionId, CsError> {
@@ -119,8 +120,8 @@ impl Member {
         }
         // Join this group first, so that the capability is known wherever this member appears in the services' group.
         // [SV-18.1] rule 1
-        let signals = self.join(GroupName::new([group.as_bytes(), b".lead"].concat())?)?;
-        let connection = self.join(group.clone())?;
+        let signals = self.join_as(pid, GroupName::new([group.as_bytes(), b".lead"].concat())?)?;
+        let connection = self.join_as(pid, group.clone())?;
         self.fast_path = Some(Box::new(FastPath {
             group: (connection, group),
             members: BTreeMap::new(),

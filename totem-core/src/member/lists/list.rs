@@ -1,6 +1,6 @@
 //! A node list, and its wire format.
 //!
-//! A member appends an advertisement to its joins and merge detects. Corosync and older Metronome releases ignore it
+//! A member appends an advertisement to its joins and merge detects. Corosync ignores it
 //! [TM-4.3] [TM-4.4]:
 //!
 //! ```text

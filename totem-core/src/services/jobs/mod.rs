@@ -1,6 +1,6 @@
 //! Job queues with retry delay, a limit of attempts and dead letters. [SV-22.4]
 //!
-//! Jobs are entries of the map, so members of every release replicate them.
+//! Jobs are entries of the map, so the ledger has no operations for them.
 
 mod record;
 mod steps;

@@ -9,7 +9,6 @@ use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 
 /// Set in the number of a message that is settled: its receiver has not seen it, so the attempt does not count.
-/// Releases up to 0.3.0 find no such message, and go on counting it.
 pub(in crate::services) const UNSEEN: u64 = 1 << 63;
 
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -6,7 +6,6 @@
 mod checks;
 mod compaction;
 mod expiries;
-mod formats;
 mod outbox;
 mod stores;
 mod term;
@@ -15,7 +14,6 @@ mod transfer;
 pub(super) use checks::{Checks, Reports};
 pub(super) use compaction::{Compaction, Received};
 pub(super) use expiries::ExpiryExchange;
-pub(super) use formats::Formats;
 pub(super) use stores::Stores;
 pub(super) use term::Term;
 pub(super) use transfer::{Content, Inbound, Transfer};
@@ -42,12 +40,14 @@ pub(super) struct ViewState {
     checks: Checks,
     /// This member has made a command.
     has_command: bool,
+    /// This member has sent `Extension::Formats`.
+    has_announced_formats: bool,
 }
 
 #[expect(clippy::large_enum_variant, reason = "there is one, and each message reads the large variant")]
 enum Phase {
-    /// What came with each `Hello`; nothing from older releases.
-    Exchanging(BTreeMap<NodeId, Option<Details>>),
+    /// What came with each `Hello`.
+    Exchanging(BTreeMap<NodeId, Details>),
     Agreed(Agreed),
 }
 
@@ -64,7 +64,6 @@ struct Agreed {
     term: Option<Term>,
     stores: Stores,
     expiries: ExpiryExchange,
-    formats: Formats,
     compaction: Compaction,
     /// The members for which commands are held back.
     behind: BTreeSet<NodeId>,
@@ -86,18 +85,17 @@ impl ViewState {
     }
 
     /// Returns false, and changes nothing, if the members have agreed already.
-    pub(super) fn add_hello(&mut self, from: NodeId, hello: Hello, details: Option<Details>) -> bool {
+    pub(super) fn add_hello(&mut self, from: NodeId, hello: Hello, details: Details) -> bool {
         let Phase::Exchanging(all) = &mut self.phase else { return false };
         self.hellos.insert(from, hello);
         all.insert(from, details);
         true
     }
 
-    /// Leaves only the `Hello`s and histories that count. `None` unless all members have sent their details.
-    pub(super) fn screen(&mut self, me: NodeId) -> Option<Screening> {
+    /// Leaves only the `Hello`s and histories that count. `None` if the members have agreed already.
+    pub(super) fn screen(&mut self, me: NodeId, excludes_state: bool) -> Option<Screening> {
         let Phase::Exchanging(all) = &self.phase else { return None };
-        let all = all.iter().map(|(node, details)| Some((*node, details.clone()?))).collect::<Option<_>>()?;
-        Some(Screening::of(me, &mut self.hellos, all))
+        Some(Screening::of(me, &mut self.hellos, all.clone(), excludes_state))
     }
 
     /// Ends the exchange.
@@ -113,7 +111,6 @@ impl ViewState {
             term: None,
             stores: Stores::default(),
             expiries: ExpiryExchange::default(),
-            formats: Formats::default(),
             compaction: Compaction::default(),
             behind: BTreeSet::new(),
         });
@@ -216,6 +213,11 @@ impl ViewState {
         !std::mem::replace(&mut self.has_command, true)
     }
 
+    /// This member announces its formats. Returns whether it does so for the first time in this view.
+    pub(super) fn note_formats(&mut self) -> bool {
+        !std::mem::replace(&mut self.has_announced_formats, true)
+    }
+
     /// Records whether a member is behind with applying commands. Returns whether that is news.
     pub(super) fn set_behind(&mut self, node: NodeId, is_behind: bool) -> bool {
         let Some(Agreed { behind, .. }) = self.agreed_mut() else { return false };
@@ -256,14 +258,6 @@ impl ViewState {
         Some(&mut self.agreed_mut()?.expiries)
     }
 
-    pub(super) fn formats(&self) -> Option<&Formats> {
-        Some(&self.agreed()?.formats)
-    }
-
-    pub(super) fn formats_mut(&mut self) -> Option<&mut Formats> {
-        Some(&mut self.agreed_mut()?.formats)
-    }
-
     pub(super) fn compaction_mut(&mut self) -> Option<&mut Compaction> {
         Some(&mut self.agreed_mut()?.compaction)
     }
@@ -301,16 +295,19 @@ mod tests {
     /// The second member is behind.
     fn agreed() -> ViewState {
         let mut view = ViewState::default();
-        assert!(view.add_hello(NodeId(1), hello(9), None) && view.add_hello(NodeId(2), hello(7), None));
-        assert_eq!(view.screen(NodeId(1)), None);
-        view.agree(Agreement::of(view.hellos(), &Screening::default()).unwrap());
+        assert!(
+            view.add_hello(NodeId(1), hello(9), Details::default())
+                && view.add_hello(NodeId(2), hello(7), Details::default())
+        );
+        let screening = view.screen(NodeId(1), false).unwrap();
+        view.agree(Agreement::of(view.hellos(), &screening).unwrap());
         view
     }
 
     #[test]
     fn a_hello_after_the_agreement_changes_nothing() {
         let mut view = agreed();
-        assert!(!view.add_hello(NodeId(2), hello(9), None));
+        assert!(!view.add_hello(NodeId(2), hello(9), Details::default()));
         assert_eq!(view.hellos()[&NodeId(2)], hello(7));
     }
 

@@ -388,14 +388,14 @@ fn without_a_failure_detector_nobody_is_removed_before_the_consensus_timeout() {
 }
 
 #[test]
-fn probes_are_sent_neither_in_a_healthy_ring_nor_beside_an_older_release() {
+fn probes_are_sent_neither_in_a_healthy_ring_nor_beside_corosync() {
     let setup = Setup { nodes: 3, links: 0, purpose: Use::Watchdog, seed: 0 };
     let mut world = World::formed(setup);
     world.router.probes = 0;
     world.run(world.token() * 20);
     assert_eq!(world.router.probes, 0);
     let mut world = World::new(setup);
-    world.router.old = Some(0);
+    world.router.corosync = Some(0);
     for at in 0..2 {
         world.start(at);
     }

@@ -40,8 +40,8 @@ pub(super) struct Probing {
     pub(super) setup: Setup,
     /// The probes that were sent as plain datagrams.
     pub(super) probes: usize,
-    /// The machine that stands for an older release: its markers are removed.
-    pub(super) old: Option<usize>,
+    /// The machine that stands for Corosync: its markers are removed.
+    pub(super) corosync: Option<usize>,
     /// The machine that has a priority.
     pub(super) preferred: Option<usize>,
     /// The machines between which datagrams of over 1000 bytes are dropped.
@@ -53,7 +53,9 @@ pub(super) struct Probing {
 impl Router for Probing {
     fn route(world: &mut World, from: usize, link: LinkIx, to: SocketAddr, mut bytes: Bytes) {
         world.router.probes += usize::from(world.router.setup.links == 0 && bytes[3] == 77);
-        if let Some(at) = bytes.windows(3).position(|part| part == b"mtc").filter(|_| world.router.old == Some(from)) {
+        if let Some(at) =
+            bytes.windows(3).position(|part| part == b"mtc").filter(|_| world.router.corosync == Some(from))
+        {
             bytes = [&bytes[..at], &bytes[at + 4..]].concat().into();
         }
         let ends = [from, node_at(to) as usize - 1];
@@ -77,7 +79,7 @@ impl World {
         let mut world = World::stopped(
             setup.seed,
             setup.nodes,
-            Probing { setup, probes: 0, old: None, preferred: None, small_only: None, first_link_cut: None },
+            Probing { setup, probes: 0, corosync: None, preferred: None, small_only: None, first_link_cut: None },
         );
         world.net.profile.delay = (100, 299);
         world
@@ -135,7 +137,7 @@ impl World {
         member.introduce(NodeList::of(&file, &BTreeMap::new()));
         let mut signs = Signs::default();
         signs.silence = setup.purpose == Use::PowerSwitch;
-        (signs.no_answer, signs.ignore_paths) = (signs.silence, self.router.old == Some(at));
+        (signs.no_answer, signs.ignore_paths) = (signs.silence, self.router.corosync == Some(at));
         signs.priority = (self.router.preferred == Some(at)).into();
         member.heed(signs);
         let process = if setup.purpose == Use::Fleet {

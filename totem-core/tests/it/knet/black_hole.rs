@@ -1,4 +1,4 @@
-//! Paths that drop large packets without a report [LK-11.8]. Only node 1 detects that: node 2 is as older releases are.
+//! Paths that drop large packets without a report [LK-11.8]. Only node 1 detects that: node 2 is like Corosync.
 
 use super::network::{Key, MS, Net};
 use std::time::Duration;

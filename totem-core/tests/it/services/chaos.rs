@@ -36,7 +36,7 @@ pub(crate) fn run(seed: u64) -> Report {
     });
     // In two of seven, one member or all know only the ring.
     let old = [0, 0, 0, 0, 0, 1, nodes][(seed % 7) as usize];
-    world.machines.iter_mut().rev().take(old).for_each(|machine| machine.old = true);
+    world.machines.iter_mut().rev().take(old).for_each(|machine| machine.ring_only = true);
     world.checker.nodes = nodes;
     world.checker.reads = Some(Default::default());
     world.checker.may_lose = world.config.recovery == Recovery::Present;

@@ -92,7 +92,7 @@ fn the_ring_orders_while_a_member_does_not_know_the_fast_path() {
     let mut world = even(3, 3);
     for old in [true, false] {
         world.crash(2, true);
-        world.machines[2].old = old;
+        world.machines[2].ring_only = old;
         world.start(2);
         world.run(ms(5000));
         assert!(world.is_whole());

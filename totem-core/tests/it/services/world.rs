@@ -55,8 +55,8 @@ pub(crate) struct Machine {
     /// The machine slept: its clock stands.
     asleep: bool,
     pub(crate) runs: u64,
-    /// Its program does not know the fast path.
-    pub(crate) old: bool,
+    /// Its program has turned the fast path off.
+    pub(crate) ring_only: bool,
 }
 
 const HEALTHY_WRITE_MS: u64 = 2;
@@ -150,7 +150,7 @@ impl World {
         let mut identity = Identity::new(node, run).with_stored(files.state.clone().into()).with_commit(commit);
         identity.nonce = self.net.seed;
         let mut config = self.config.clone();
-        config.short_way &= !machine.old;
+        config.short_way &= !machine.ring_only;
         let mut ensemble = Ensemble::new(member, config, identity, now).unwrap();
         ensemble.with_services(now, Checker::equip);
         if let Some(capacity) = machine.disk.capacity {

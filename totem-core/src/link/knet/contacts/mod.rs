@@ -5,7 +5,7 @@
 mod message;
 
 use super::{Knet, Output};
-use crate::link::sealed::{Envelope, Kind, NEWEST};
+use crate::link::sealed::{Envelope, Kind};
 use crate::link::{Contacts, Introduction};
 use crate::wire::NodeId;
 use message::{Content, Message};
@@ -177,7 +177,7 @@ impl Knet {
     fn send_contact(&mut self, link: u8, to: SocketAddr, nonce: u128, content: Content) {
         if self.sockets.contains_key(&link) {
             let clear = Message { from: self.me, link, nonce, content }.encode();
-            let datagram = self.seal(NodeId(0), link, Some(NEWEST), Kind::Packet, &clear);
+            let datagram = self.seal(NodeId(0), link, true, Kind::Packet, &clear);
             self.outputs.push_back(Output::Transmit { link, to, datagram });
         }
     }
