@@ -4,7 +4,7 @@
     .ci/fleet_processes.py MEMBER [PART...]     MEMBER is the built example line_member
 
 upgrade   a fleet is upgraded member by member, rolled back and upgraded again, while writes go on. It starts with
-          the release $RELEASE, by default the newest
+          the last release
 mtu       fleets work on paths that drop large packets. Needs root and nftables
 blocked   the view says where UDP is blocked, and blames no member that is off. Needs root and nftables
 
@@ -53,10 +53,8 @@ def until(what: str, holds: Callable[[], object]) -> None:
 
 
 def build_released() -> Path | None:
-    """Compiles the example against the earlier release. Returns None if the clone lacks the history."""
-    script = ROOT / ".ci/released"
-    release = os.environ.get("RELEASE") or subprocess.check_output([script, "list"], text=True).split()[-1]
-    found = subprocess.run([script, "member", release], stdout=subprocess.PIPE, text=True, check=False)
+    """Compiles the example against the last release. Returns None if the clone lacks the history."""
+    found = subprocess.run([ROOT / ".ci/released", "member"], stdout=subprocess.PIPE, text=True, check=False)
     if found.returncode == 3:
         return None
     found.check_returncode()
@@ -141,7 +139,7 @@ class Load:
 
     def __init__(self, fleet: Fleet) -> None:
         self.members = fleet.members
-        self.done: dict[str, list[str]] = {"put": [], "send": [], "append": []}
+        self.done: dict[str, list[str]] = {"put": [], "send": [], "post": [], "append": []}
         self.tokens: list[tuple[tuple[int, ...], str]] = []
         self.rounds = dict.fromkeys(self.members, 0)
         self.stopped = threading.Event()
@@ -211,7 +209,15 @@ def upgrade(fleet: Fleet, released: Path, secret: str, kill: bool) -> str:
     fleet.start()
     fleet.wait_for_all()
     load.check_copies()
-    check_sequence("the queue", load.done["send"], fleet.members[0].ask("drain") or "")
+    first, _, third = fleet.members
+    check_sequence("the job queue", load.done["send"], first.ask("drain jobs") or "")
+    # Messages become jobs beside a member of the release, whose replica must stay equal.
+    third.stop(kill=kill)
+    fleet.start(third, program=released)
+    fleet.wait_for_all()
+    check_sequence("the message queue", load.done["post"], first.ask("drain messages") or "")
+    require(third.insist("drain messages") == "", f"{third.name} still has jobs")
+    load.check_copies()
     grants = load.check_tokens()
     require(grants > 3, "the turn has not moved in each round of restarts")
     for member in fleet.members:

@@ -10,7 +10,7 @@
 //! A line is `OBJECT CALL > QUESTION` or `OBJECT CALL < ANSWER`. Their order in the file is their order in time. A call
 //! without an answer may still take effect; one that is answered `-` has none.
 
-use harness::fleet::{Config, Fleet, Outcome, Refusal, Request};
+use harness::fleet::{Config, Fleet, Outcome, Refusal, Request, RequestError, Retry};
 use harness::sim::{Faults, Simulation};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
@@ -107,11 +107,28 @@ impl Client<'_> {
         self.call(&holds, async { lock.is_mine().then(|| "ok".to_owned()) }).await;
     }
 
-    #[allow(deprecated, reason = "tests the deprecated queue")]
+    async fn job_change(&self, question: &str, change: impl Future<Output = Result<(), RequestError>>) {
+        let answer = async {
+            match change.await {
+                Ok(()) => Some("ok".to_owned()),
+                Err(RequestError::Refused(_)) => Some("-".to_owned()),
+                Err(_) => None,
+            }
+        };
+        self.call(question, answer).await;
+    }
+
     async fn queue(&self, choice: u8) {
-        let (queue, new) = (self.fleet.queue(&self.object), self.word());
+        let (queue, new) = (self.fleet.jobs::<String>(&self.object, Retry::new(u32::MAX, Duration::ZERO)), self.word());
         match choice {
-            0..=2 => self.change(&format!("send {new}"), queue.send(new)).await,
+            0..=2 => {
+                // A job is ordered behind those that its sender has seen.
+                let send = async {
+                    self.fleet.current().await?;
+                    queue.send(&new).await
+                };
+                self.job_change(&format!("send {new}"), send).await;
+            }
             3 | 4 => {
                 self.call("len", async {
                     self.fleet.current().await.ok()?;
@@ -123,11 +140,11 @@ impl Client<'_> {
                 let mut taken = None;
                 let take = async {
                     let job = taken.insert(timeout(ROUND / 2, queue.next()).await.ok()??);
-                    Some(format!("{} {}", text(job.payload()), job.attempts()))
+                    Some(format!("{} {}", job.job().expect("a word"), job.number() - 1))
                 };
                 self.call("take", take).await;
                 if let Some(job) = taken.filter(|_| choice != 5) {
-                    self.change(&format!("done {}", text(job.payload())), job.done()).await;
+                    self.job_change(&format!("done {}", job.job().expect("a word")), job.done()).await;
                 }
             }
         }
@@ -138,7 +155,6 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-#[allow(deprecated, reason = "tests the deprecated queue")]
 async fn work(fleet: Fleet, history: Arc<History>, stale: bool) {
     let mut rng = ChaCha8Rng::seed_from_u64(fleet.name().bytes().map(u64::from).sum::<u64>() + history.len());
     loop {

@@ -4,19 +4,20 @@
 //! line_member NAME STATE_DIR SECRET NAME=ADDRESS...      an empty SECRET is none
 //!
 //! put KEY BYTES   writes an entry of this size, filled with its key
-//! send WORD       adds a message to the queue
+//! send WORD       adds a job to the queue "jobs"
+//! post WORD       adds a message to the queue "messages", as `Fleet::queue` of release 0.6.0 does
 //! append WORD     adds a word to the replicated state
 //! keys            the keys of all entries that are intact
-//! drain           takes all messages from the queue
+//! drain QUEUE     finishes all jobs of a queue
 //! words           the replicated state
 //! token           the fencing token, if this member is the leader
 //! view            the membership
 //! ```
 //!
-//! At the end of its input it leaves. `.ci/fleet_processes.py` also compiles it against an older release, so it may
-//! only use what release 0.3.0 has.
+//! At the end of its input it leaves. `.ci/fleet_processes.py` also compiles it against release 0.6.0, so it may
+//! only use what that release has.
 
-use harness_fleet::{Bytes, Config, Context, ExactlyOne, Fleet, Replicated, Snapshot, State};
+use harness_fleet::{Bytes, Config, Context, ExactlyOne, Fleet, Replicated, Request, Retry, Snapshot, State};
 use std::error::Error;
 use std::time::Duration;
 
@@ -53,25 +54,31 @@ struct Member {
 }
 
 impl Member {
-    #[allow(deprecated, reason = "tests the deprecated queue")]
     async fn answer(&mut self, line: &str) -> Result<String, Box<dyn Error>> {
-        let (map, queue) = (self.fleet.map("map"), self.fleet.queue("queue"));
+        let map = self.fleet.map("map");
+        let jobs = |name| self.fleet.jobs::<Vec<u8>>(name, Retry::new(u32::MAX, Duration::ZERO));
         let mut found: Vec<Bytes> = Vec::new();
         match line.split_whitespace().collect::<Vec<_>>()[..] {
             ["put", key, size] => drop(map.put(key, filled(key.as_bytes(), size.parse()?)).await.done()?),
-            ["send", word] => drop(queue.send(word.to_owned()).await.done()?),
+            ["send", word] => {
+                // A job is ordered behind those that its sender has seen.
+                self.fleet.current().await?;
+                jobs("jobs").send(&word.into()).await?;
+            }
+            ["post", word] => drop(self.fleet.request(Request::send("messages", word.to_owned())).await.done()?),
             ["append", word] => drop(self.words.command(word.to_owned()).await.done()?),
             ["keys"] => {
                 let entries = map.current().await?.entries("").await.into_iter();
                 let intact = entries.filter(|(key, entry)| entry.value == filled(key, entry.value.len().max(1)));
                 found.extend(intact.map(|(key, _)| key));
             }
-            ["drain"] => {
+            ["drain", name] => {
+                let queue = jobs(name);
                 self.fleet.current().await?;
                 while !queue.is_empty().await {
                     let job = queue.next().await.ok_or("this member has left")?;
-                    found.push(job.payload().clone());
-                    job.done().await.done()?;
+                    found.push(job.job()?.into());
+                    job.done().await?;
                 }
             }
             ["words"] => found.push(self.words.read_current(|words| words.0.clone()).await?.into()),

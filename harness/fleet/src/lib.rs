@@ -100,7 +100,7 @@
 //!
 //! These futures are safe to drop before completion, for example in `select!`:
 //!
-//! - `next` of [`JobQueue`], [`Queue`], [`Watch`], [`Subscription`] and [`Views`], and [`ExactlyOne::turn`]: nothing is
+//! - `next` of [`JobQueue`], [`Watch`], [`Subscription`] and [`Views`], and [`ExactlyOne::turn`]: nothing is
 //!   lost, and no attempt is counted.
 //! - [`Shards::run`]: the work is cancelled, then the shards move.
 //! - Locks, reads, `current`, `health`, `why`, `watch`, `subscribe` and [`Turn::confirm`]: nothing stays held.
@@ -137,7 +137,7 @@
 //! | `fleet_states_stopped` | gauge | states with a [`Trouble::Stopped`] |
 //! | `fleet_states_differing` | gauge | states with a [`Trouble::Differs`] |
 //! | `fleet_map_entries`, `fleet_map_bytes`, `fleet_locks` | gauges | usage of the [limits](Fleet::limits) |
-//! | `fleet_queue_messages`, `fleet_queue_bytes` | gauges | the same for queues |
+//! | `fleet_queue_messages`, `fleet_queue_bytes` | gauges | the same for messages that have yet to become jobs |
 //! | `fleet_state_bytes{state}` | gauge | [`State::size_hint`], or the last snapshot size of a slow or async state |
 
 #[cfg(all(doc, not(doctest)))]
@@ -146,7 +146,6 @@ pub mod behaviour;
 
 mod api;
 mod codec;
-mod compat;
 mod config;
 mod runtime;
 mod state;
@@ -168,7 +167,6 @@ pub use api::transaction::Transaction;
 pub use api::typed_map::{TypedChange, TypedMap, TypedWatch, Versioned};
 pub use bytes::Bytes;
 pub use codec::{CodecError, RequestError, fuzz_codec};
-pub use compat::{Job, Queue};
 pub use config::member_list::ChangeError;
 pub use config::{Addresses, Config, ConfigError, PORT};
 #[cfg(feature = "sim")]

@@ -70,7 +70,6 @@ fn written() -> impl Iterator<Item = String> {
     (10..30).map(|n| format!("w{n}"))
 }
 
-#[allow(deprecated, reason = "tests the deprecated queue")]
 async fn assert_complete(members: &[(Fleet, Replicated<Words>)]) {
     for (fleet, words) in members {
         let entries = fleet.map("map").current().await.unwrap().entries("").await;
@@ -79,11 +78,9 @@ async fn assert_complete(members: &[(Fleet, Replicated<Words>)]) {
         assert_eq!(entries, expected.collect::<Vec<_>>());
         let state = words.read_current(|words| words.0.clone()).await.unwrap();
         assert_eq!(String::from_utf8(state).unwrap(), written().map(|word| word + " ").collect::<String>());
-        assert_eq!(fleet.queue("queue").len().await, written().count());
     }
 }
 
-#[allow(deprecated, reason = "tests the deprecated queue")]
 async fn opens(release: &str) {
     let copy = copy_of(release);
     let members = start(copy.path(), &NAMES).await;
@@ -95,11 +92,6 @@ async fn opens(release: &str) {
     // Again, with what this version has added to the directories.
     let members = start(copy.path(), &NAMES).await;
     assert_complete(&members).await;
-    for word in written() {
-        let job = members[0].0.queue("queue").next().await.unwrap();
-        assert_eq!(job.payload(), &word);
-        job.done().await.done().unwrap();
-    }
 
     // Alone, a member cannot get from the others what it has failed to read.
     for name in NAMES {

@@ -83,20 +83,19 @@ pub(super) fn a_waiting_member_names_the_holder() {
 }
 
 #[tokio::main(flavor = "current_thread")]
-#[allow(deprecated, reason = "tests the deprecated queue")]
 pub(super) async fn refusals_name_their_limits() {
     let fleet = Fleet::join(Config::new("n1").members(members(port()).into_iter().take(1))).await.unwrap();
     together(&[&fleet]).await;
-    let (map, queue, told) =
-        (fleet.map("a"), fleet.queue("q"), |outcome: Outcome| outcome.done().unwrap_err().to_string());
+    let (map, told) = (fleet.map("a"), |outcome: Outcome| outcome.done().unwrap_err().to_string());
+    let send = |message: Vec<u8>| fleet.request(harness::fleet::Request::send("q", message));
     assert_eq!(told(map.put("b", vec![0; 10_000_000]).await), "10 MB is more than the 1 MiB that one entry may have");
-    assert_eq!(told(queue.send(vec![0; 20 << 20]).await), "20 MiB is more than the 1 MiB that one message may have");
+    assert_eq!(told(send(vec![0; 20 << 20]).await), "20 MiB is more than the 1 MiB that one message may have");
     let mut limits = Limits::default();
     (limits.entries, limits.waiting) = (1, 1);
     fleet.set_limits(limits).await.done().unwrap();
     assert_eq!(fleet.limits().await, Some(limits));
-    queue.send("1").await.done().unwrap();
-    assert_eq!(told(queue.send("2").await), "2 messages are more than the 1 that one queue may have");
+    send("1".into()).await.done().unwrap();
+    assert_eq!(told(send("2".into()).await), "2 messages are more than the 1 that one queue may have");
     let _held = fleet.lock("a").await.unwrap();
     assert_eq!(
         fleet.lock("b").await.err().unwrap().to_string(),

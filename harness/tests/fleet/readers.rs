@@ -39,11 +39,10 @@ pub(super) async fn readers_that_lag_are_told_so_and_get_the_latest_values() {
 }
 
 #[tokio::main(flavor = "current_thread")]
-#[allow(deprecated, reason = "tests the deprecated queue")]
 pub(super) async fn a_cancelled_wait_for_a_message_counts_no_attempt() {
     let fleet = alone().await;
-    let queue = fleet.queue("jobs");
-    queue.send("job").await.done().unwrap();
+    let queue = fleet.jobs::<Vec<u8>>("jobs", harness::fleet::Retry::new(100, Duration::ZERO));
+    fleet.request(harness::fleet::Request::send("jobs", "job")).await.done().unwrap();
     let mut seen = 0;
     for round in 0..20 {
         let mut next = Box::pin(queue.next());
@@ -53,7 +52,7 @@ pub(super) async fn a_cancelled_wait_for_a_message_counts_no_attempt() {
             fleet.current().await.unwrap();
         }
     }
-    for attempts in [seen, seen + 1] {
-        assert_eq!(timeout(TIMEOUT, queue.next()).await.unwrap().unwrap().attempts(), attempts);
+    for number in [seen + 1, seen + 2] {
+        assert_eq!(timeout(TIMEOUT, queue.next()).await.unwrap().unwrap().number(), number);
     }
 }

@@ -134,13 +134,15 @@ pub(super) async fn a_member_is_not_ready_while_its_disk_fails_or_hangs() {
 }
 
 #[tokio::main(flavor = "current_thread")]
-#[allow(deprecated, reason = "tests the deprecated queue")]
 pub(super) async fn a_fleet_with_a_damaged_majority_stops_and_is_restored_from_a_backup() {
     let (site, new) = (Site::new(), Site::new());
     let (all, backup) = (site.start().await, site.root.path().join("backup"));
     put(&all[0], "saved").await;
-    all[0].queue("jobs").send("job").await.done().unwrap();
-    let (lock, _job) = (all[0].lock("one").await.unwrap(), all[0].queue("jobs").next().await);
+    let jobs = |fleet: &Fleet| fleet.jobs::<Vec<u8>>("jobs", harness::fleet::Retry::new(2, Duration::ZERO));
+    for message in ["taken", "waiting"] {
+        all[0].request(harness::fleet::Request::send("jobs", message)).await.done().unwrap();
+    }
+    let (lock, _job) = (all[0].lock("one").await.unwrap(), jobs(&all[0]).next().await);
     let at = all[1].backup(&backup).await.unwrap();
     put(&all[0], "later").await;
     leave(all).await;
@@ -156,7 +158,11 @@ pub(super) async fn a_fleet_with_a_damaged_majority_stops_and_is_restored_from_a
     std::assert_matches!(Fleet::restore(&new.config(1), &backup).await, Err(BackupError::Invalid { .. }));
     let all = new.start().await;
     assert_eq!(value(&all[0]).await.unwrap(), "saved");
-    assert_eq!(all[1].queue("jobs").next().await.unwrap().payload(), "job");
+    for (job, number) in [("taken", 2), ("waiting", 1)] {
+        let attempt = jobs(&all[1]).next().await.unwrap();
+        assert_eq!((attempt.job().unwrap(), attempt.number()), (job.into(), number));
+        attempt.done().await.unwrap();
+    }
     assert!(all[1].lock("one").await.unwrap().token() > lock.token());
 }
 

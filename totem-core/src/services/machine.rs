@@ -265,7 +265,9 @@ impl Services {
                 self.update_participants();
                 self.start_view_change();
             }
-            member::Output::Message { to, from, payload, .. } if Some(*to) == self.connection && !self.releases.excludes(*from) => {
+            member::Output::Message { to, from, payload, .. }
+                if Some(*to) == self.connection && !self.releases.excludes(*from) =>
+            {
                 if let Err(error) = self.on_payload(*from, payload) {
                     self.emit(Event::Malformed { from: *from, error });
                 }
@@ -327,6 +329,7 @@ impl Services {
         self.end_absent();
         self.fire();
         self.expire_requests();
+        self.continue_migrations();
         self.remind();
         self.continue_saving();
         self.record_readable();
@@ -344,6 +347,7 @@ impl Services {
             self.next_end(),
             self.next_expiry(),
             self.requests.next_timeout(),
+            self.next_migration_step(),
             self.next_reminder(),
             self.next_save(),
             self.next_readable_record(),

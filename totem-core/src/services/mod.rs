@@ -36,6 +36,7 @@
 //! ```
 //!
 //! Built on these requests are [`Sharding`], the [`IdempotencyTable`], and job queues ([`Services::poll_job`]).
+//! A job queue also takes the messages of the queue with its name.
 //!
 //! # Guarantees
 //!

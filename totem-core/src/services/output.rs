@@ -1,6 +1,6 @@
 //! The outputs of the services, for the driver and for users.
 
-use super::{Commit, Malformed, Outcome, Position, RequestId, Session, Token};
+use super::{Commit, Malformed, Outcome, Position, Refusal, RequestId, Session, Token};
 use crate::wire::{NodeId, RingId};
 use bytes::Bytes;
 use std::time::Duration;
@@ -123,6 +123,14 @@ pub enum Event {
     JobDue {
         /// The job's queue.
         queue: String,
+    },
+    /// A limit keeps the oldest message of a queue from becoming a job. It stays in the queue, and is tried again.
+    #[non_exhaustive]
+    MessageRefused {
+        /// The queue.
+        queue: String,
+        /// The limit.
+        refusal: Refusal,
     },
 }
 

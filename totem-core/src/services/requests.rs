@@ -80,6 +80,16 @@ impl Requests {
         self.session
     }
 
+    /// The id that the next request gets.
+    pub(super) fn next_id(&self) -> RequestId {
+        RequestId(self.last_id + 1)
+    }
+
+    /// Whether a request still holds or waits for a lock or a message.
+    pub(super) fn is_wanted(&self, id: RequestId) -> bool {
+        self.interests.get(&id).is_some_and(|interest| !interest.released)
+    }
+
     pub(super) fn next_timeout(&self) -> Option<Duration> {
         self.next_timeout
     }
@@ -248,7 +258,9 @@ impl Services {
     }
 
     fn conclude(&mut self, request: RequestId, outcome: Outcome) {
-        self.outputs.push_back(Output::Answer { request, outcome });
+        if let Some(outcome) = self.jobs.migrations.intercept(request, outcome) {
+            self.outputs.push_back(Output::Answer { request, outcome });
+        }
     }
 
     // ---- sending -----------------------------------------------------------------------------------------------
@@ -478,7 +490,8 @@ impl Services {
         for mut pending in std::mem::take(&mut requests.pending) {
             let ends = matches!(pending.request.what, What::Release(_) | What::Operation(Operation::Leave));
             let lasting = ends || requests.interests.contains_key(&pending.id);
-            if pending.number.take().is_none() || lasting {
+            let is_unsent = pending.number.take().is_none();
+            if (is_unsent && !self.jobs.migrations.needs_session(pending.id)) || lasting {
                 again.push_back(pending);
             } else if !pending.abandoned {
                 unknown.push(pending.id);
@@ -641,7 +654,7 @@ impl Services {
         self.requests.forget(id);
         if released {
             self.give_back_unseen(queue, message);
-        } else {
+        } else if !self.migrate(id, queue, message, &payload) {
             let queue = queue.to_owned();
             self.emit(Event::Taken(Taken { request: id, queue, message, attempts, payload }));
         }
@@ -657,7 +670,7 @@ impl Services {
             }
             Effect::Wanted(claim) => {
                 if let Some(id) = self.mine(claim)
-                    && self.requests.interests.get(&id).is_some_and(|interest| !interest.released)
+                    && self.requests.is_wanted(id)
                 {
                     self.emit(Event::Wanted(id));
                 }

@@ -1,7 +1,7 @@
 //! Typed job queues with retry delay, a limit of attempts and dead letters.
 
 use super::lock::RETRY_INTERVAL;
-use crate::codec::{decode, encode, result};
+use crate::codec::{decode, encode, encode_unchecked, result};
 use crate::runtime::engine::Startup;
 use crate::{CodecError, Fleet, Outcome, Position, Refusal, RequestError, Retry, trace};
 use serde::Serialize;
@@ -14,6 +14,9 @@ use totem_core::services::{AttemptEnd, JobClaim, StoredJob};
 ///
 /// A partitioned worker may still be running when the next attempt begins, so jobs should be idempotent. Each job
 /// counts as two or three entries against the [limits](Fleet::limits) of the maps.
+///
+/// The queue also has the messages that earlier releases have sent with `Fleet::queue` under the same name. Each becomes
+/// a job of the type `Vec<u8>` when a worker asks for one, and keeps its ID and its place in the order.
 #[derive(Debug)]
 pub struct JobQueue<T> {
     fleet: Fleet,
@@ -26,6 +29,11 @@ impl<T> Clone for JobQueue<T> {
     fn clone(&self) -> Self {
         JobQueue { fleet: self.fleet.clone(), name: self.name.clone(), ..*self }
     }
+}
+
+/// A message is stored as it was sent, and read like a job of the type `Vec<u8>`.
+fn decode_job<T: DeserializeOwned>(job: &StoredJob) -> Result<T, CodecError> {
+    if job.is_message() { decode(&encode_unchecked(&job.payload.to_vec())?) } else { decode(&job.payload) }
 }
 
 /// Releases a claim when it is dropped.
@@ -51,7 +59,7 @@ pub struct Attempt<T>(Claimed, PhantomData<fn() -> T>);
 impl<T: DeserializeOwned> Attempt<T> {
     /// Decodes the job. If that fails, [fail](Self::fail) the attempt: a newer program may get the next one.
     pub fn job(&self) -> Result<T, CodecError> {
-        decode(&self.0.claim.job.payload)
+        decode_job(&self.0.claim.job)
     }
 
     /// The job's ID, which is the same in all attempts.
@@ -113,7 +121,7 @@ pub struct DeadLetter<T> {
 impl<T: DeserializeOwned> DeadLetter<T> {
     /// Decodes the job.
     pub fn job(&self) -> Result<T, CodecError> {
-        decode(&self.stored.payload)
+        decode_job(&self.stored)
     }
 
     /// The job's ID, as in [`Attempt::id`].

@@ -24,7 +24,7 @@ use tokio::sync::{Notify, mpsc as to_runtime, oneshot};
 use totem_core::member::{Difference, Lists};
 use totem_core::ring::Visit;
 use totem_core::services::{Event, Outcome, Output, Position, Primary, Request, RequestId, Services};
-use totem_core::services::{LocalLease, Standing, Taken, Token, View};
+use totem_core::services::{LocalLease, Standing, Token, View};
 
 /// How long a leaving member waits for its releases to be committed.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -251,8 +251,8 @@ pub(crate) struct Pending {
 
 /// The services state machine, and the callers that wait on it.
 ///
-/// Invariants: `answers` is sorted; a request is in at most one of `answers`, `claims` and `receivers`; and a claim
-/// leaves `claims` when it is lost or refused, so that it can never be granted again.
+/// Invariants: `answers` is sorted; a request is in at most one of `answers` and `claims`; and a claim leaves
+/// `claims` when it is lost or refused, so that it can never be granted again.
 pub(crate) struct Core {
     pub(crate) services: Services,
     pub(crate) clock: Clock,
@@ -272,7 +272,6 @@ pub(crate) struct Core {
     /// Sorted by ID, which is nearly the order of completion.
     pub(crate) answers: VecDeque<(RequestId, Pending)>,
     claims: BTreeMap<RequestId, watch::Sender<Claim>>,
-    receivers: BTreeMap<RequestId, oneshot::Sender<Taken>>,
     /// By job queue. Dropping the sender wakes the workers.
     pub(crate) idle_workers: BTreeMap<String, watch::Sender<()>>,
     watches: Vec<(bytes::Bytes, feed::Sender<feed::Changes>)>,
@@ -327,7 +326,6 @@ impl Core {
             reads: Reads::default(),
             answers: VecDeque::new(),
             claims: BTreeMap::new(),
-            receivers: BTreeMap::new(),
             idle_workers: BTreeMap::new(),
             watches: Vec::new(),
             subscriptions: Vec::new(),
@@ -381,8 +379,7 @@ impl Core {
         let id = self.services.request(now, request);
         debug_assert!(
             self.answers.back().is_none_or(|(last, _)| *last < id)
-                && self.claims.last_key_value().is_none_or(|(last, _)| *last < id)
-                && self.receivers.last_key_value().is_none_or(|(last, _)| *last < id),
+                && self.claims.last_key_value().is_none_or(|(last, _)| *last < id),
             "{id:?} is not newer than the requests that wait"
         );
         id
@@ -406,28 +403,14 @@ impl Core {
         Some(id)
     }
 
-    /// Releases a lock, or cancels the wait for a lock or a message.
+    /// Releases a lock, or cancels the wait for it.
     pub(crate) fn release(&mut self, claim: RequestId, answer: oneshot::Sender<Outcome>) {
         if let Some(status) = self.claims.remove(&claim) {
             status.send_replace(Claim::Lost);
         }
         self.note_end(claim, Level::Info, "hands over");
-        self.receivers.remove(&claim);
         // Last: local handles must see the loss before another member can be granted the lock.
         self.request(Request::release(claim), answer);
-    }
-
-    /// Requests the next message of a queue.
-    pub(crate) fn take(&mut self, queue: String, receiver: oneshot::Sender<Taken>) {
-        let id = self.submit(self.clock.now(), Request::receive(queue));
-        self.receivers.insert(id, receiver);
-    }
-
-    /// Cancels receive requests whose callers are gone.
-    pub(crate) fn release_receivers(&mut self) {
-        let gone: Vec<_> =
-            self.receivers.iter().filter(|(_, receiver)| receiver.is_closed()).map(|(id, _)| *id).collect();
-        gone.into_iter().for_each(|id| self.release(id, oneshot::channel().0));
     }
 
     /// Sends the existing entries under `prefix`, then every change to them.
@@ -466,7 +449,6 @@ impl Core {
             self.note_end(claim, Level::Info, "hands over");
             status.send_replace(Claim::Lost);
         }
-        self.receivers.clear();
         // This is ordered after all earlier requests, so it completes last.
         let (answer, _) = oneshot::channel();
         self.request(Request::leave(), answer);
@@ -575,7 +557,6 @@ impl Core {
         } else if let Outcome::Refused(refusal) = outcome {
             self.note_refusal(&refusal);
             self.note_end(request, Level::Warn, "is refused");
-            self.receivers.remove(&request);
             if let Some(status) = self.claims.remove(&request) {
                 status.send_replace(Claim::Refused(refusal));
             }
@@ -609,24 +590,15 @@ impl Core {
             Event::Malformed { from, error } => self.warn_rate_limited("malformed", |core| {
                 format!("cannot use a message from {}: {error}", core.roster.borrow().name(from))
             }),
-            Event::Standing(request) => {
-                self.receivers.remove(&request);
-                self.update_claim(request);
-            }
+            Event::Standing(request) => self.update_claim(request),
             // A new member now has the state, and can ask to become a voter.
             Event::Replaced { .. } => self.update_voters(),
             Event::JobDue { queue, .. } => drop(self.idle_workers.remove(&queue)),
-            Event::Taken(taken) => {
-                let message = (taken.queue.clone(), taken.message);
-                let undelivered = match self.receivers.remove(&taken.request) {
-                    Some(receiver) => receiver.send(taken).is_err(),
-                    None => true,
-                };
-                if undelivered {
-                    // The receiver was cancelled, so this does not count as a delivery attempt.
-                    self.services.give_back_unseen(&message.0, message.1);
-                }
-            }
+            // No handle reads the answer to `Request::receive`.
+            Event::Taken(taken) => self.services.give_back_unseen(&taken.queue, taken.message),
+            Event::MessageRefused { queue, refusal, .. } => self.warn_rate_limited("message", |_| {
+                format!("a message of the queue '{queue}' cannot become a job yet: {refusal}")
+            }),
             Event::Changed { key, entry, .. } if Roster::is_member_key(&key) => {
                 // An entry vanishes only with a lost state. A removal leaves an empty one.
                 entry.into_iter().for_each(|entry| self.member_changed(&key, &entry.value));

@@ -2,6 +2,7 @@
 //!
 //! Jobs are entries of the map, so the ledger has no operations for them.
 
+mod migration;
 mod record;
 mod steps;
 
@@ -12,7 +13,8 @@ use super::codec::Wire;
 use super::replica::link;
 use super::{Batch, Event, Refusal, Request, Services, bounds};
 use bytes::Bytes;
-use record::{Id, Record, Table, parse_key};
+use migration::Migrations;
+use record::{Id, Record, Table, message_of, parse_key};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -25,6 +27,7 @@ pub(super) struct Jobs {
     /// For each queue that was polled: the jobs without a lease that nobody here is claiming.
     due: BTreeMap<String, BTreeSet<Id>>,
     last_id: u64,
+    pub(super) migrations: Migrations,
 }
 
 impl Services {
@@ -51,6 +54,8 @@ impl Services {
 
     /// The oldest job that is due. After `None`, wait for [`Event::JobDue`]. Every claim must be given to
     /// [`release_job`](Self::release_job) in the end.
+    ///
+    /// The [messages](Request::send) of the queue with the same name become jobs, each when it is the oldest.
     pub fn poll_job(&mut self, queue: &str, retry: Retry) -> Option<JobClaim> {
         if self.config.read_only || self.faults.any_stopped() {
             return None;
@@ -59,6 +64,9 @@ impl Services {
             self.jobs.due.insert(queue.to_owned(), self.unleased_jobs(queue));
         }
         loop {
+            if self.migrate_before(queue, self.jobs.due.get(queue)?.first().copied()) {
+                return None;
+            }
             let id = self.jobs.due.get_mut(queue)?.pop_first()?;
             if let Some(job) = self.due_job(queue, id) {
                 return Some(JobClaim { job, retry, attempt: self.next_job_id() });
@@ -77,9 +85,9 @@ impl Services {
         self.index_job(&claim.lease());
     }
 
-    /// Jobs that wait or run, without dead letters. Linear in their number.
+    /// Jobs that wait or run, and messages that will become jobs, without dead letters. Linear in their number.
     pub fn job_count(&self, queue: &str) -> usize {
-        self.entries(&Table::Live.key(queue, &[])).count()
+        self.entries(&Table::Live.key(queue, &[])).count() + self.unmigrated_count(queue)
     }
 
     /// The oldest jobs that have used up their attempts, `limit` at most.
@@ -109,7 +117,8 @@ impl Services {
     fn job(&self, queue: &str, table: Table, key: Id) -> Option<StoredJob> {
         let (entry, sent) = (self.get(&table.key(queue, &key))?, self.get(&Table::Payload.key(queue, &key))?);
         let (record, payload) = (Record::read(entry.value.clone()).ok()?, sent.value.clone());
-        Some(StoredJob { queue: queue.to_owned(), key, record, version: entry.version, id: sent.version, payload })
+        let id = message_of(&key).unwrap_or(sent.version);
+        Some(StoredJob { queue: queue.to_owned(), key, record, version: entry.version, id, payload })
     }
 
     fn due_job(&self, queue: &str, id: Id) -> Option<StoredJob> {

@@ -1,5 +1,6 @@
 //! How jobs are stored in the map. [SV-22.4]
 
+use crate::services::Position;
 use crate::services::codec::{Malformed, Wire, take_format, wire};
 use bytes::Bytes;
 
@@ -8,6 +9,19 @@ const PREFIX: &[u8] = b"\0jobs\0";
 
 /// Identifies a job within its queue, or an attempt. Later ones sort higher.
 pub(super) type Id = [u8; 32];
+
+/// The id of the job that a message becomes. Other jobs have a counter above 0.
+pub(super) fn id_of_message(message: Position) -> Id {
+    let mut id = Id::default();
+    id.copy_from_slice([message.ring, message.number, 0, 0].map(u64::to_be_bytes).as_flattened());
+    id
+}
+
+/// The message that a job was made from.
+pub(super) fn message_of(id: &Id) -> Option<Position> {
+    let [ring, number, counter, member] = std::array::from_fn(|n| u64::from_be_bytes(id.as_chunks().0[n]));
+    (counter == 0 && member == 0).then_some(Position { ring, number })
+}
 
 /// The kinds of entries of a queue.
 #[derive(Clone, Copy)]
@@ -21,6 +35,8 @@ pub(super) enum Table {
     /// Hides a job from workers: bound to a session during an attempt, with a lifetime during a retry delay.
     Lease = b'h',
     IdempotencyKey = b'k',
+    /// A message has become a job, and may still be in its queue.
+    Migrated = b'm',
 }
 
 impl Table {

@@ -1,6 +1,6 @@
 //! The steps of a job. Each is one conditional write, so it is atomic, and has no effect if it is repeated or late.
 
-use super::record::{Id, Record, Table};
+use super::record::{Id, Record, Table, message_of};
 use crate::services::{Batch, Position, Request};
 use bytes::Bytes;
 use std::time::Duration;
@@ -57,6 +57,11 @@ impl StoredJob {
 
     fn if_unchanged(&self, table: Table) -> Batch {
         Batch::new().if_version(self.key(table), self.version)
+    }
+
+    /// Whether it was [sent](Request::send) as a message, to the queue with the name of its job queue.
+    pub fn is_message(&self) -> bool {
+        message_of(&self.key).is_some()
     }
 
     /// How many attempts had begun when it was read.

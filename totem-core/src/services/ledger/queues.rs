@@ -77,6 +77,16 @@ impl Queues {
         self.queues.get(name).map_or(0, |queue| queue.letters.len())
     }
 
+    pub(in crate::services) fn is_empty(&self) -> bool {
+        self.queues.is_empty()
+    }
+
+    /// The messages of a queue from the oldest on, and who has each.
+    pub(in crate::services) fn messages(&self, name: &str) -> impl Iterator<Item = (Position, Option<Claim>)> {
+        let letters = self.queues.get(name).into_iter().flat_map(|queue| queue.letters.iter());
+        letters.map(|(message, letter)| (*message, letter.taken))
+    }
+
     pub(in crate::services) fn bytes(&self) -> u64 {
         self.bytes
     }

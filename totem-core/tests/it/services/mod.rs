@@ -9,6 +9,7 @@ mod fast_path;
 mod fast_path_chaos;
 mod grants;
 mod leaving;
+mod migration;
 mod reads;
 mod states;
 mod storage;
