@@ -15,8 +15,8 @@ use totem_core::services::{AttemptEnd, JobClaim, StoredJob};
 /// A partitioned worker may still be running when the next attempt begins, so jobs should be idempotent. Each job
 /// counts as two or three entries against the [limits](Fleet::limits) of the maps.
 ///
-/// The queue also has the messages that earlier releases have sent with `Fleet::queue` under the same name. Each becomes
-/// a job of the type `Vec<u8>` when a worker asks for one, and keeps its ID and its place in the order.
+/// The queue also has the messages that earlier releases have sent with `Fleet::queue` under the same name. Each
+/// becomes a job of the type `Vec<u8>` when a worker asks for one, and keeps its ID and its place in the order.
 #[derive(Debug)]
 pub struct JobQueue<T> {
     fleet: Fleet,

@@ -89,7 +89,7 @@ pub(crate) trait TaskState: Send + 'static {
 
     /// Saves the state before its first command.
     fn save_initial(&self) -> Result<Bytes, CodecError> {
-        Ok(self.save()?)
+        self.save()
     }
 
     fn load(&mut self, snapshot: Bytes) -> Result<(), Failure>;

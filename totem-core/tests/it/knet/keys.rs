@@ -1,11 +1,12 @@
 //! Protected links: what is refused, and how keys change under a running ring.
 
-use super::network::{Key, Net, protection};
+use super::network::{Key, Net, config, links, protection};
 use bytes::Bytes;
 use std::net::SocketAddr;
 use std::time::Duration;
 use testnet::Driver;
 use totem_core::config::{Cipher, Hash};
+use totem_core::link::Output;
 use totem_core::wire::NodeId;
 
 #[test]
@@ -288,4 +289,19 @@ fn old_own_keys_end_at_a_fixed_time_after_the_change() {
     let before = net.nodes[&1].refusals().other_key;
     net.run(Duration::from_secs(2));
     assert!(net.nodes[&1].refusals().other_key > before + 2);
+}
+
+#[test]
+fn a_host_that_reads_only_version_1_gets_no_answer_and_is_reported() {
+    // From node 3 on link 1, as release 0.2.0 seals it.
+    let recorded = "4d7401000003000001000000a0bc9ebe0123456789abcdef0000000000000007\
+                    8400e072f1acf5c8a71fe72c47989c33b240d0ef26";
+    let byte = |at| u8::from_str_radix(&recorded[at..at + 2], 16).unwrap();
+    let datagram: Bytes = (0..recorded.len()).step_by(2).map(byte).collect();
+    let mut knet = links(config(3, 1, "passive"), Key::Own(1), 1, Duration::ZERO);
+    while knet.poll_output().is_some() {}
+    knet.handle_datagram(Duration::ZERO, "10.95.0.3:5406".parse().unwrap(), &datagram);
+    let Some(Output::Log(line)) = knet.poll_output() else { panic!("nothing is logged") };
+    assert!(line.text.contains("host: 3") && line.text.ends_with("upgrade it to 0.6.0 first"), "{}", line.text);
+    assert!(knet.poll_output().is_none());
 }

@@ -44,6 +44,13 @@ fn members_agree_and_a_map_is_alike_everywhere() {
 }
 
 #[test]
+fn a_token_comes_back_from_its_128_bits() {
+    let number = 7 << 64 | 9;
+    let token = totem_core::services::Token::from_u128(number);
+    assert_eq!((token.to_string(), token.as_u128()), ("7.9".to_owned(), number));
+}
+
+#[test]
 fn one_of_three_has_the_lock_and_hands_it_over() {
     let mut world = healthy(2, 3);
     let requests: Vec<_> = (0..3).map(|i| world.request(i, Request::lock("x")).unwrap()).collect();
