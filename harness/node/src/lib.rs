@@ -45,7 +45,6 @@ pub mod admin;
 #[path = "../behaviour/rustdoc.rs"]
 pub mod behaviour;
 mod cib;
-mod compat;
 mod config;
 mod connections;
 mod context;
@@ -92,7 +91,6 @@ mod work;
 mod layers;
 
 pub use cib::empty_cib;
-pub use compat::Mutation;
 pub use config::builder::{ConfigError, NodeConfigBuilder};
 pub use config::{NodeConfig, NodeError};
 pub use embedded::{EmbeddedNode, EmbeddedOutput, MemoryStorage, Outcome, RequestId};

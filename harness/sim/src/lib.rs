@@ -145,7 +145,6 @@ pub mod behaviour;
 mod application;
 mod builder;
 mod checkers;
-mod compat;
 mod faults;
 mod operator;
 #[cfg(test)]
@@ -162,8 +161,6 @@ pub use application::replicated::Command;
 pub use builder::{BuildError, Builder};
 pub use checkers::Violation;
 pub use checkers::evs;
-#[allow(deprecated, reason = "released paths")]
-pub use compat::{Mutation, NodeMutation, run, run_with, shrink, story};
 pub use faults::bugs::Bug;
 pub use faults::gray_failures::Ordinary;
 pub use faults::random::Faults;
@@ -444,7 +441,7 @@ mod tests {
     use super::*;
     use std::panic::{RefUnwindSafe, UnwindSafe};
 
-    /// As since the first release, programs can share simulations between threads, and catch panics in them.
+    /// Programs can share simulations between threads, and catch panics in them.
     #[test]
     fn simulations_are_send_sync_and_unwind_safe() {
         fn assert_traits<T: Send + Sync + UnwindSafe + RefUnwindSafe>() {}

@@ -45,7 +45,7 @@ impl<'a> Runs<'a> {
     pub(super) fn run(&self, seed: u64) -> Result<(Script, Outcome), BuildError> {
         let mut script = self.mix.script(self.script.clone().unwrap_or_else(|| (self.draw)(seed)), seed)?;
         if let Some(bug) = self.mutation.and_then(Bug::of_name) {
-            script.inject(bug);
+            script.bug = Some(bug);
         }
         let outcome = script.run(seed, &self.options)?;
         Ok((script, outcome))

@@ -84,7 +84,7 @@ fn bugs_for_checkers() -> impl Iterator<Item = Bug> {
 fn broken_rules_are_found() {
     for bug in bugs_for_checkers().filter(|bug| !Bug::ALL.contains(bug)) {
         let mut scenario = read("web-faults.scenario");
-        scenario.inject(bug);
+        scenario.bug = Some(bug);
         let options = RunOptions { faults: Some(Faults::standard()), stable_at_end: true, ..RunOptions::default() };
         // The search begins at a seed that is known to show it, and continues if that one does not.
         let known = match bug {

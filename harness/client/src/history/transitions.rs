@@ -185,7 +185,7 @@ mod tests {
             let mut recorder = Recorder::new(node, 1);
             let input = |transition| harness_node::InputPlace::new(format!("pe-input-{transition}"), transition);
             let entries = events.iter().filter_map(|(time, event)| match event {
-                Some(event) => recorder.event(Moment::new(*time, 0), &Event::Controller(event.clone())),
+                Some(event) => recorder.typed_event(Moment::new(*time, 0), &Event::Controller(event.clone()).into()),
                 None => Some(recorder.plan(Moment::new(*time, 0), &input(*time as u32), "decided")),
             });
             Part { node: node.to_owned(), entries: entries.collect(), inputs: Vec::new() }
@@ -205,7 +205,7 @@ mod tests {
     fn decisions_have_causes_ends_and_tags() {
         let mut recorder = Recorder::new("n1", 2);
         let event = |recorder: &mut Recorder, time: i64, event: ControllerEvent| {
-            recorder.event(Moment::new(time, 0), &Event::Controller(event))
+            recorder.typed_event(Moment::new(time, 0), &Event::Controller(event).into())
         };
         let plan = |recorder: &mut Recorder, time: i64, transition: u32| {
             let name = format!("pe-input-{transition}");

@@ -45,7 +45,7 @@ mod tests {
         assert!(incidents[2].sentence.english(&utc).ends_with("added a; removed b; edited c, ip of d; and 3 more"));
     }
 
-    /// Older releases read only the texts of new entries, and programs that embed a node have only an [`Event`].
+    /// Programs that embed a node have only an [`Event`], whose warnings are texts.
     #[test]
     fn texts_still_say_what_the_types_say() {
         for old in include_str!("old-journal.jsonl").lines().filter_map(Entry::read) {
@@ -61,8 +61,8 @@ mod tests {
     fn a_tolerated_timeout_is_an_incident_of_its_resource_but_no_fault_in_any_wording() {
         let mut timeout = ToleratedTimeout::default();
         timeout.resource = "db".to_owned();
-        let event = NodeEvent::tolerated(timeout, "far1").released();
-        let line = Recorder::new("n1", 1).event(Moment::new(1, 0), &event).unwrap().line();
+        let event = typed(&NodeEvent::tolerated(timeout, "far1").released());
+        let line = Recorder::new("n1", 1).typed_event(Moment::new(1, 0), &event).unwrap().line();
         let entry = Entry::read(&line.replace("Tolerated a", "Another")).unwrap();
         assert_eq!((entry.resource.as_deref(), entry.target.as_deref()), (Some("db"), Some("far1")));
         assert!(entry.is_tolerated_timeout() && !entry.is_fault());

@@ -376,7 +376,7 @@ mod tests {
         let aborted =
             |reason: &str| Event::Controller(ControllerEvent::Aborted { number: 4, reason: reason.to_owned() });
         for reason in ["Node failure", "Node failure", "Quorum lost"] {
-            recorder.event(Moment::new(1000, 10), &aborted(reason)).unwrap();
+            recorder.typed_event(Moment::new(1000, 10), &aborted(reason).into()).unwrap();
         }
         let mut plan = |transition| {
             let place = InputPlace { name: format!("pe-input-{transition}"), transition };
@@ -391,7 +391,7 @@ mod tests {
             source: "unknown".to_owned(),
             terminated: false,
         };
-        recorder.event(Moment::new(1000, 10), &Event::Controller(end)).unwrap();
+        recorder.typed_event(Moment::new(1000, 10), &Event::Controller(end).into()).unwrap();
         assert!(recorder.causes.is_empty() && recorder.pending.is_empty());
     }
 
@@ -424,7 +424,7 @@ mod tests {
         let (mut recorder, now) = (Recorder::new("n1", 3), Moment::new(1000, 10));
         let lost = |node: &str| ControllerEvent::NodeState { node: node.to_owned(), member: false };
         for event in [ControllerEvent::ShutdownAsked { node: "n2".to_owned() }, lost("n2"), lost("n3")] {
-            recorder.event(now.clone(), &Event::Controller(event));
+            recorder.typed_event(now.clone(), &Event::Controller(event).into());
         }
         assert_eq!(recorder.take_faults(&now), ["n3 is down, or the network to it is cut"]);
         assert!(recorder.take_faults(&now).is_empty());
@@ -438,7 +438,10 @@ mod tests {
             let (task, resource, node) = (task.to_owned(), "web".to_owned(), node.to_owned());
             let event =
                 ControllerEvent::Result { task, interval_ms: 9, resource, node, timeout_ms: 9, target_rc: 0, report };
-            recorder.event(Moment { dc: Some("n1".to_owned()), ..Moment::new(time, 10) }, &Event::Controller(event));
+            recorder.typed_event(
+                Moment { dc: Some("n1".to_owned()), ..Moment::new(time, 10) },
+                &Event::Controller(event).into(),
+            );
             recorder.take_recovery()
         };
         assert_eq!(

@@ -23,7 +23,6 @@ macro_rules! context {
 
 mod connections;
 mod controller;
-mod deprecated;
 mod dispatch;
 mod embedding;
 mod fencing;

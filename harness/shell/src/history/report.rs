@@ -467,7 +467,7 @@ mod tests {
     fn a_report_is_read_again_without_its_secrets() {
         let folder = tempfile::tempdir().unwrap();
         let remark =
-            |text: &str| Recorder::new("n1", 2).remark(Moment::new(1_767_225_600_000, 5), LineKind::Fault, text);
+            |text: &str| Recorder::new("n1", 2).message(Moment::new(1_767_225_600_000, 5), LineKind::Fault, text);
         let mut part = Part { node: "n1".to_owned(), ..Part::default() };
         part.entries = vec![remark("boots"), remark("called with hunter22")];
         let cib = r#"<cib><configuration><crm_config/><nodes/><resources><primitive id="db" class="ocf" provider="heartbeat" type="pgsql"><instance_attributes id="i"><nvpair id="p" name="passwd" value="hunter22"/></instance_attributes></primitive></resources><constraints/></configuration><status/></cib>"#;

@@ -93,7 +93,7 @@ impl Builder {
         let nodes = &self.script.scenario.nodes;
         config.seed = rng.random();
         let drift = if self.drift_ppm > 0 { rng.random_range(-self.drift_ppm..=self.drift_ppm) } else { 0 };
-        let bug = self.script.bugs().find(|bug| bug.is_per_host());
+        let bug = self.script.bug.filter(|bug| bug.is_per_host());
         let disk_lies = bug == Some(Bug::AcknowledgeEarly);
         Host {
             name: nodes[at].clone(),
@@ -161,7 +161,7 @@ impl Builder {
             stalled: BTreeMap::new(),
             world_changes: 0,
             check: Checker::new(cib, &scenario.nodes),
-            bug: script.bugs().find(|bug| !bug.is_per_host()),
+            bug: script.bug.filter(|bug| !bug.is_per_host()),
             steps: 0,
         })
     }

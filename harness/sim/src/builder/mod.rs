@@ -434,7 +434,7 @@ impl Builder {
     /// Injects a bug, to see that the checkers find it.
     #[must_use]
     pub fn bug(mut self, bug: Bug) -> Self {
-        self.script.inject(bug);
+        self.script.bug = Some(bug);
         self
     }
 
@@ -492,7 +492,7 @@ impl Builder {
                 configuration.len() + self.stored.len() + self.own.len() + remotes.len() + self.states.len();
             let of_checkers = self.gray_failures.is_some()
                 || spared.is_some()
-                || self.script.bugs().next().is_some()
+                || self.script.bug.is_some()
                 || self.marks_until.is_some();
             return of_ring + of_services == 0
                 && !of_checkers

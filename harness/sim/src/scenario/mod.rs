@@ -72,8 +72,6 @@ mod supervision;
 mod words;
 mod write;
 
-#[allow(deprecated, reason = "released paths")]
-pub use crate::compat::{parse, write};
 pub use crate::world::arbiter::ArbiterFault;
 pub use cib_edit::CibEdit;
 pub use step::Step;
@@ -94,7 +92,7 @@ pub struct Script {
     pub scenario: Scenario,
     /// Nodes that begin with an older release, each with the newest message format of that release; 0 for Pacemaker.
     pub formats: Vec<(String, u32)>,
-    /// An injected bug; see [`inject`](Self::inject).
+    /// The bug that the statement `mutation` injects.
     pub bug: Option<Bug>,
     /// Upgrades, gray failures and other steps.
     pub steps: Vec<At<Step>>,
@@ -141,7 +139,6 @@ impl From<Scenario> for Script {
 }
 
 /// The basic statements of a [`Script`]: nodes, configuration, events and expectations.
-#[allow(deprecated, reason = "a released field")]
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct Scenario {
     /// Shown above the timeline.
@@ -168,8 +165,6 @@ pub struct Scenario {
     pub configuration_line: usize,
     /// Whether everything must be settled at the end.
     pub settles: bool,
-    /// An injected bug; see [`Script::inject`].
-    pub mutation: Option<crate::Mutation>,
     /// End of the run.
     pub until: Option<Duration>,
     /// What happens, in file order.

@@ -51,7 +51,7 @@ impl Script {
                 (time, Action::Event(what)) => s.events.push(At { time, what, line }),
                 (time, Action::Step(what)) => self.steps.push(At { time, what, line }),
             },
-            "mutation" => self.inject(words.parsed(&format!("one of {}", Bug::names().join(", ")), Bug::of_name)?),
+            "mutation" => self.bug = Some(words.parsed(&format!("one of {}", Bug::names().join(", ")), Bug::of_name)?),
             "agents" => self.ideal_agents = words.expect("ideal").map(|()| true)?,
             "model" => self.detailed = words.expect("detailed").map(|()| true)?,
             "refusals" => self.refusals_fail = words.expect("fail").map(|()| true)?,

@@ -66,7 +66,6 @@ impl Outcome {
 }
 
 /// How to run a scenario.
-#[allow(deprecated, reason = "a released field")]
 #[derive(Clone, Debug, Default)]
 pub struct RunOptions {
     /// Keep every line of every node's log.
@@ -75,8 +74,6 @@ pub struct RunOptions {
     pub faults: Option<Faults>,
     /// Exactly these events in addition to the scenario's, instead of random ones.
     pub extra: Option<Vec<At<Event>>>,
-    /// A bug to inject. [`Script::inject`] takes more kinds.
-    pub mutation: Option<crate::Mutation>,
     /// Whether the cluster must be settled at the end.
     pub stable_at_end: bool,
     /// The end of the run, instead of one that depends on the events.
@@ -144,7 +141,6 @@ impl Script {
         let mut script = self.clone();
         script.scenario.events.extend_from_slice(extra);
         script.scenario.settles |= options.stable_at_end;
-        script.scenario.mutation = options.mutation.or(script.scenario.mutation);
         script
     }
 

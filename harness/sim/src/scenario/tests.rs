@@ -154,6 +154,15 @@ fn statements_about_the_ring_are_read_and_written() {
 }
 
 #[test]
+fn every_bug_is_read_and_written() {
+    for name in crate::Bug::names() {
+        let text = format!("nodes  a\nmutation {name}\n");
+        let script = Script::read(&text).unwrap();
+        assert_eq!((script.bug.map(crate::Bug::name), script.write()), (Some(name), text));
+    }
+}
+
+#[test]
 fn pacemakers_are_read_and_written() {
     let script = Script::read("nodes a b c\npacemaker a b\nat 5s pacemaker c\n").unwrap();
     assert_eq!(script.formats, [("a".to_owned(), 0), ("b".to_owned(), 0)]);

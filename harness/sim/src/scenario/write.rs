@@ -59,7 +59,6 @@ fn cluster(s: &Scenario) -> Vec<String> {
 
 fn timeline(s: &Scenario) -> Vec<String> {
     let mut lines = Vec::from_iter(s.settles.then(|| "settles".to_owned()));
-    lines.extend(s.mutation.map(|mutation| format!("mutation {}", mutation.name())));
     lines.extend(s.until.map(|until| format!("until {}", span(until))));
     lines.extend(s.events.iter().map(at));
     lines.extend(s.expectations.iter().map(|it| format!("by {} {}", span(it.time), it.what)));
