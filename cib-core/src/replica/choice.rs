@@ -44,7 +44,7 @@ impl Choice {
     ) -> Option<Choice> {
         // The member id breaks ties, so that all members make the same choice.
         let first = |&member: &MemberId| Reverse(member);
-        // Members of older releases send no history, and all members must choose alike.
+        // Only members with `quorum_for_configuration` keep histories.
         let by_history = histories.len() == offers.len();
         let candidates = if by_history { latest(offers, terms, histories) } else { term::candidates(offers, terms) };
         let &(owner, newest, _) = candidates.iter().max_by_key(|(m, o, _)| (o.version, o.authority, first(m)))?;
@@ -52,10 +52,7 @@ impl Choice {
         let term = candidates.iter().filter(|(_, o, _)| epochs(o) == epochs(newest)).map(|&(_, _, term)| term).max()?;
         let (&status_owner, best) = offers.iter().max_by_key(|(m, o)| (o.authority, o.version, first(m)))?;
         let status_owner = if newest.authority == best.authority { owner } else { status_owner };
-        let alike = candidates.iter().filter(|(_, o, _)| epochs(o) == epochs(newest));
-        let history =
-            histories.get(&owner).or_else(|| alike.filter_map(|it| histories.get(&it.0)).max_by_key(|it| it.last()));
-        let history = history.cloned().unwrap_or_else(|| History::unknown(newest.version));
+        let history = histories.get(&owner).cloned().unwrap_or_else(|| History::unknown(newest.version));
         let highest = offers.values().map(|offer| offer.version).max().filter(|&it| by_history && it > newest.version);
         let raised = highest.map(|it| Version::new(it.admin_epoch, it.epoch, it.num_updates.saturating_add(1)));
         Some(Choice { owner, status_owner, authority: best.authority, term, history, raised })
@@ -124,12 +121,12 @@ mod tests {
     }
 
     /// The owner and the term among copies with these `admin_epoch`, `epoch` and term.
-    fn by_term(copies: &[(i32, i32, Option<u64>)]) -> (u32, u64) {
+    fn by_term(copies: &[(i32, i32, u64)]) -> (u32, u64) {
         let (mut offers, mut terms) = (BTreeMap::new(), BTreeMap::new());
         for (member, &(admin_epoch, epoch, term)) in (1..).map(MemberId).zip(copies) {
             let (version, applied) = (Version::new(admin_epoch, epoch, 0), Progress::default());
             offers.insert(member, Offer { round: 1, version, digest: String::new(), authority: 0, applied });
-            terms.extend(term.map(|term| (member, Term(term))));
+            terms.insert(member, Term(term));
         }
         let choice = Choice::among(&offers, &terms, &BTreeMap::new()).unwrap();
         (choice.owner.0, choice.term.0)
@@ -142,7 +139,7 @@ mod tests {
             let (version, applied) = (Version::new(admin_epoch, epoch, 0), Progress::default());
             offers.insert(member, Offer { round: 1, version, digest: String::new(), authority: 0, applied });
             terms.insert(member, Term::UNKNOWN);
-            histories.extend(History::parse(history).map(|history| (member, history)));
+            histories.insert(member, History::parse(history).unwrap());
         }
         Choice::among(&offers, &terms, &histories).unwrap().owner.0
     }
@@ -154,15 +151,13 @@ mod tests {
         assert_eq!(by_history(&[(0, 6, "4.1:0.5"), (0, 7, "4.1:0.5")]), 2, "the same changes");
         assert_eq!(by_history(&[(0, 9, "4.1:0.5 8.2:0.9"), (0, 6, "4.1:0.5 12.3:0.6")]), 2, "the later membership");
         assert_eq!(by_history(&[(1, 6, "4.1:1.6"), (0, 7, "4.1:0.5 12.3:0.7")]), 1, "an administrator overrules it");
-        assert_eq!(by_history(&[(0, 9, "4.1:0.5"), (0, 6, "4.1:0.6"), (0, 1, "?")]), 1, "an older release is a member");
     }
 
     #[test]
     fn a_later_term_wins_over_a_higher_epoch() {
-        assert_eq!(by_term(&[(0, 9, Some(4)), (0, 7, Some(8)), (0, 0, Some(0))]), (2, 8));
-        assert_eq!(by_term(&[(1, 5, Some(4)), (0, 7, Some(8))]), (1, 4), "an administrator overrules it");
-        assert_eq!(by_term(&[(0, 9, Some(0)), (0, 7, Some(8))]), (1, 0), "an older release has written the first");
-        assert_eq!(by_term(&[(0, 9, Some(4)), (0, 7, Some(8)), (0, 1, None)]), (1, 4), "one is a member");
+        assert_eq!(by_term(&[(0, 9, 4), (0, 7, 8), (0, 0, 0)]), (2, 8));
+        assert_eq!(by_term(&[(1, 5, 4), (0, 7, 8)]), (1, 4), "an administrator overrules it");
+        assert_eq!(by_term(&[(0, 9, 0), (0, 7, 8)]), (1, 0), "Pacemaker has written the first");
     }
 
     #[test]

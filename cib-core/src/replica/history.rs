@@ -33,7 +33,7 @@ impl Changes {
 pub(super) struct History(Vec<Changes>);
 
 impl History {
-    /// That of a document from an older release, from Pacemaker or from a backup. Only its version says what it has.
+    /// That of a document that was stored without one, as by Pacemaker. Only its version says what it has.
     pub(super) fn unknown(version: Version) -> History {
         History(vec![Changes { sequence: 0, epochs: (version.admin_epoch, version.epoch), view: 0 }])
     }
@@ -48,13 +48,6 @@ impl History {
         if self.0.len() > MAX_TERMS {
             self.0.remove(usize::from(self.without_history().is_some()));
         }
-    }
-
-    /// A member of an older release has this version, too, and stores it without a history.
-    pub(super) fn note_older_copy(&mut self, version: Version) {
-        self.0.retain(|changes| changes.sequence > 0);
-        self.0.drain(..self.0.len().saturating_sub(MAX_TERMS - 1));
-        self.0.splice(..0, History::unknown(version).0);
     }
 
     fn without_history(&self) -> Option<Changes> {
@@ -84,7 +77,7 @@ impl History {
         }
     }
 
-    /// Whether the last change of the other copy is too old to be listed here, or an older release has dropped the list.
+    /// Whether the last change of the other copy is too old to be listed here, or this one was stored without a list.
     pub(super) fn has_forgotten(&self, other: &History) -> bool {
         let oldest = self.0.iter().find(|changes| changes.sequence > 0).copied();
         (self.0.len() == MAX_TERMS && other.last() < oldest) || (oldest.is_none() && self.last().is_some())
@@ -103,7 +96,7 @@ impl History {
         })
     }
 
-    /// Its line in the stored file, after the document. Older releases ignore it, and drop it when they write.
+    /// Its line in the stored file, after the document.
     pub(super) fn line(&self) -> String {
         format!("{LINE_START}{self}{LINE_END}\n")
     }
@@ -151,14 +144,11 @@ mod tests {
     fn a_higher_version_is_no_proof() {
         let is_sure = |one, other| History::parse(one).unwrap().surely_contains(&History::parse(other).unwrap());
         assert!(!is_sure("0.0:0.6 9.1:0.7", "0.0:0.7") && !is_sure("0.0:0.9", "0.0:0.6 9.1:0.7"));
-        assert!(!is_sure("4.1:0.8", "0.0:0.7"), "the other node was downgraded and changed alone");
+        assert!(!is_sure("4.1:0.8", "0.0:0.7"), "the other node has run Pacemaker, and was changed alone");
         assert!(
             is_sure("0.0:0.7 9.1:0.8", "0.0:0.7") && is_sure("4.1:0.8", "0.0:0.0") && is_sure("0.0:1.1", "4.1:0.8")
         );
         assert!(History::parse("0.0:0.9").unwrap().has_forgotten(&History::parse("0.0:0.8 9.1:0.8").unwrap()));
-        let mut history = History::parse("0.0:0.6 9.1:0.7").unwrap();
-        history.note_older_copy(Version::new(0, 8, 0));
-        assert_eq!(history.to_string(), " 0.0:0.8 9.1:0.7");
     }
 
     #[test]

@@ -28,7 +28,7 @@ const LABEL_START: &str = "<!-- cluster ";
 const LABEL_END: &str = " -->";
 
 /// The cluster that has stored a document. It is displayed as the last line of the file: a comment outside of the root
-/// element, which is written atomically with the document, is in no digest, and is ignored by older releases.
+/// element, which is written atomically with the document, and is in no digest.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Label {
@@ -72,7 +72,7 @@ pub struct Conflict {
     pub refused: Vec<MemberId>,
 }
 
-/// The cluster identity that a member sends with its offer. Older releases send none.
+/// The cluster identity that a member sends with its offer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Claim {
     /// The identity of its copy, or the one that it proposes.
@@ -139,18 +139,17 @@ pub(super) fn agree(
     }
     // Versions of different clusters are not comparable. A majority of all nodes wins, then a running cluster.
     let rank = |side: &Side| (side.members.len() * 2 > nodes.max(offers.len()), side.running);
-    let is_mixed = claims.len() < offers.len();
     let unidentified = sides.remove(&None);
     let Some(best) = sides.values().max_by_key(|side| rank(side)) else {
         // With a node absent, that one could have an identity already, and the cluster would get two.
         let complete = nodes > 0 && claims.len() >= nodes.max(offers.len());
         return Ok(claims.values().next().filter(|_| complete).map(|claim| claim.id));
     };
-    // Copies without an identity are usually this cluster's: of a new node, or of one that ran an older release.
+    // Copies without an identity are usually this cluster's: of a new node, or of one that stored none.
     let competes = |side: &Side| {
         let ((is_majority, running), (is_outvoted, _)) = (rank(side), rank(best));
         if side.newest > best.newest {
-            is_outvoted || !(is_majority || running || is_mixed)
+            is_outvoted || !(is_majority || running)
         } else {
             side.newest < best.newest && is_majority && side.configured
         }
@@ -195,7 +194,7 @@ mod tests {
     use crate::replica::Progress;
 
     /// The identity, or the refused members, in a cluster of three. Each word is a member: its cluster (`a`, `b`, `-`
-    /// for none, `?` for an older release), its epoch, and `*` if it is running.
+    /// for none), its epoch, and `*` if it is running.
     fn verdict(members: &str) -> Result<Option<u64>, Vec<u32>> {
         let (mut offers, mut claims) = (BTreeMap::new(), BTreeMap::new());
         for (member, word) in (1..).map(MemberId).zip(members.split(' ')) {
@@ -203,7 +202,7 @@ mod tests {
             let (digest, applied) = (String::new(), Progress::default());
             offers.insert(member, Offer { round: 1, version, digest, authority, applied });
             let claim = if word.starts_with('-') { format!("{member} 0 3") } else { format!("{} 2 3", &word[..1]) };
-            claims.extend(Claim::decode(&claim).map(|claim| (member, claim)));
+            claims.insert(member, Claim::decode(&claim).unwrap());
         }
         let refused = |conflict: Conflict| conflict.refused.iter().map(|member| member.0).collect();
         agree(&offers, &claims).map(|id| id.map(|id| id.0)).map_err(refused)
@@ -211,19 +210,19 @@ mod tests {
 
     #[test]
     fn an_identity_is_chosen_only_by_all_nodes() {
-        assert_eq!(["-1 -1 -1", "-1 -1", "-1 -1 ?1"].map(verdict), [Ok(Some(1)), Ok(None), Ok(None)]);
+        assert_eq!(["-1 -1 -1", "-1 -1"].map(verdict), [Ok(Some(1)), Ok(None)]);
     }
 
     #[test]
     fn own_copies_are_accepted() {
-        for members in ["a9 a5* a5*", "-0 a5", "a5 -9*", "a5 -9 -9", "a5* a5* ?9", "a5 -9 ?9"] {
+        for members in ["a9 a5* a5*", "-0 a5", "a5 -9*", "a5 -9 -9"] {
             assert_eq!(verdict(members), Ok(Some(0xa)), "{members}");
         }
     }
 
     #[test]
     fn a_majority_stays_or_else_running_members() {
-        for members in ["b9* a5 a5", "b1 a5 a5", "b9 a5*", "b9 a5* ?5*", "-9* a5 a5", "-9 a5*"] {
+        for members in ["b9* a5 a5", "b1 a5 a5", "b9 a5*", "-9* a5 a5", "-9 a5*"] {
             assert_eq!(verdict(members), Err(vec![1]), "{members}");
         }
         for members in ["b9 a5", "b9* a5*", "-9 a5", "b9 a5 -0"] {

@@ -9,6 +9,7 @@ mod minority;
 mod numbers;
 mod pacemaker;
 mod trusted;
+mod unsupported;
 mod withdrawals;
 
 use core::time::Duration;
@@ -21,6 +22,7 @@ use self::cluster::Cluster;
 use self::held::Held;
 use self::minority::Minority;
 use self::pacemaker::ProtocolMode;
+pub use self::unsupported::Unsupported;
 use self::withdrawals::Withdrawals;
 use super::choice::{self, Choice};
 use super::history::History;
@@ -68,8 +70,8 @@ pub struct Replica {
     authority: u64,
     term: Term,
     history: History,
-    /// Whether a member stores its copy without a history.
-    has_older_member: bool,
+    /// The members of releases before 0.6.0, each with the authority of its first offer.
+    unsupported: BTreeMap<MemberId, u64>,
     offers: BTreeMap<MemberId, Offer>,
     /// The terms and histories of the offered copies.
     terms: BTreeMap<MemberId, Term>,
@@ -135,7 +137,7 @@ impl Replica {
             authority: 0,
             term,
             history,
-            has_older_member: false,
+            unsupported: BTreeMap::new(),
             offers: BTreeMap::new(),
             terms: BTreeMap::new(),
             histories: BTreeMap::new(),
@@ -404,6 +406,7 @@ impl Replica {
         // The first peer is the primary, so all members need the same order.
         self.peers.sort();
         self.peers.dedup();
+        self.unsupported.retain(|member, _| peers.contains(member));
         // The view is part of the round, so that late offers and confirmations of another membership never match.
         self.round = u64::from(view.number) << 32;
         self.sequence = view.sequence;
@@ -415,7 +418,6 @@ impl Replica {
         self.offers.clear();
         self.terms.clear();
         self.histories.clear();
-        self.has_older_member = false;
         self.choice = None;
         self.cluster.claims.clear();
         self.cluster.verdict = None;
@@ -576,9 +578,6 @@ impl Replica {
             if rose && self.needs_quorum(request) && request.operation != Operation::Bump {
                 self.history.record(self.sequence, self.view(), after);
             }
-            if rose && self.has_older_member {
-                self.history.note_older_copy(after);
-            }
             self.minority.outdated |= writes;
             self.schedule_check(now);
             if outcome.configuration {
@@ -651,6 +650,9 @@ impl Replica {
         claim: Option<Claim>,
         (term, history): (Option<Term>, Option<History>),
     ) {
+        if history.is_none() {
+            self.note_missing_history(from, offer.authority);
+        }
         if self.phase != Phase::Exchanging || offer.round != self.round || !self.peers.contains(&from) {
             return;
         }
@@ -661,7 +663,7 @@ impl Replica {
         self.cluster.claims.extend(claim.filter(|_| self.cluster.label.is_some()).map(|claim| (from, claim)));
         // Every offer is needed, since any member may hold the only copy of an acknowledged change. Identities are
         // compared before versions, or another cluster's higher epoch would overwrite this configuration.
-        if self.offers.len() < self.peers.len() || !self.compare_clusters() {
+        if self.offers.len() < self.peers.len() || !self.compare_releases() || !self.compare_clusters() {
             return;
         }
         // All members see the same offers, and so choose the same.
@@ -722,11 +724,7 @@ impl Replica {
         self.synchronized(now, Some(from));
     }
 
-    fn take_lineage(&mut self, mut choice: Choice) {
-        self.has_older_member = self.histories.len() < self.peers.len();
-        if self.has_older_member {
-            choice.history.note_older_copy(self.cib.version());
-        }
+    fn take_lineage(&mut self, choice: Choice) {
         self.set_term(choice.term);
         self.unsaved |= self.history().is_some_and(|own| *own != choice.history) && self.usable;
         self.history = choice.history;

@@ -81,10 +81,9 @@ pub struct Offer {
 #[derive(Clone, Debug)]
 pub struct Decoded {
     pub(super) message: Message,
-    /// With a [`Message::Check`]: the [fingerprint](crate::patch::digest::fingerprint) of the document. Older releases
-    /// ignore it.
+    /// With a [`Message::Check`]: the [fingerprint](crate::patch::digest::fingerprint) of the document.
     pub(super) fingerprint: Option<u64>,
-    /// With a [`Message::Offer`]. Older releases ignore it.
+    /// With a [`Message::Offer`].
     pub(super) claim: Option<Claim>,
     /// The same.
     pub(super) term: Option<Term>,

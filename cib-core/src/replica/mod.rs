@@ -65,7 +65,7 @@ mod term;
 mod tickets;
 
 pub use identity::{ClusterId, Conflict, Label};
-pub use machine::Replica;
+pub use machine::{Replica, Unsupported};
 pub use message::{Decoded, Message, MessageError, Offer};
 pub use progress::Progress;
 pub use tentative::Tentative;
@@ -222,6 +222,9 @@ pub enum Output {
     /// The members hold copies of different clusters. If this one is refused, the driver must take it out of the group:
     /// the others wait for that. Only after [`Replica::identify`].
     Conflict(Conflict),
+    /// Members run a release before 0.6.0. [`Replica::unsupported`] says whom the driver must take out of the group.
+    /// Only with [`Config::quorum_for_configuration`].
+    Unsupported,
     /// A change that was [accepted without quorum](Replica::handle_tentative) conflicts with another, and is dropped.
     Superseded(Tentative),
     /// This copy has changes of clients that the one which replaces it lacks. Keep it in a file, before the steps that

@@ -15,7 +15,7 @@ const LINE_END: &str = " -->";
 pub(super) struct Term(pub(super) u64);
 
 impl Term {
-    /// The term of a copy that an older release, Pacemaker or a minority has written. Only its version counts.
+    /// The term of a copy that was stored without one, or that a minority has written. Only its version counts.
     pub(super) const UNKNOWN: Term = Term(0);
 
     /// Whether both are known, and the other one is later.
@@ -23,7 +23,7 @@ impl Term {
         self != Term::UNKNOWN && self < other
     }
 
-    /// Its line in the stored file, after the document. Older releases ignore it, and drop it when they write.
+    /// Its line in the stored file, after the document.
     pub(super) fn line(self) -> Option<String> {
         (self != Term::UNKNOWN).then(|| format!("{LINE_START}{}{LINE_END}\n", self.0))
     }
@@ -36,8 +36,7 @@ impl Term {
     }
 }
 
-/// The offers that no copy of a later term supersedes, with their terms. `terms` lacks the members of older releases.
-/// Those choose by version alone, and all members must choose alike.
+/// The offers that no copy of a later term supersedes, with their terms.
 pub(super) fn candidates<'a>(
     offers: &'a BTreeMap<MemberId, Offer>,
     terms: &BTreeMap<MemberId, Term>,
@@ -46,7 +45,7 @@ pub(super) fn candidates<'a>(
     let all = || offers.iter().map(|(member, offer)| (*member, offer, term(member)));
     let is_superseded = |&(_, offer, term): &(MemberId, &Offer, Term)| {
         let overrules = |other: &Offer| other.version.admin_epoch >= offer.version.admin_epoch;
-        terms.len() == offers.len() && all().any(|(_, other, later)| term.is_before(later) && overrules(other))
+        all().any(|(_, other, later)| term.is_before(later) && overrules(other))
     };
     all().filter(|it| !is_superseded(it)).collect()
 }

@@ -319,7 +319,7 @@ fn a_change_is_acknowledged_when_all_present_members_have_it_on_disk() {
     }
 }
 
-/// A member of an earlier release does not say that its disk is full.
+/// A member whose disk hangs does not say so at once.
 #[test]
 fn a_majority_suffices_after_the_confirmation_timeout() {
     for (voters, failed_disk, acknowledged) in

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 /// What a node has declared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Promise {
-    /// The node runs an older release, whose promise is in the CIB alone.
+    /// The node declares nothing, as in Pacemaker's protocol. Only a promise in the CIB counts.
     InCib,
     /// Its machine is reset within this many seconds.
     Given(u64),
@@ -201,8 +201,8 @@ impl Watchdogs {
         self.note_holder(self.me);
     }
 
-    /// A member has been downgraded, so its last declaration no longer counts.
-    pub fn note_older_release(&mut self, node: u32) {
+    /// A member speaks Pacemaker's protocol, so its last declaration no longer counts.
+    pub fn note_pacemaker(&mut self, node: u32) {
         if self.promise_of(node).is_some_and(|promise| promise != Promise::InCib) {
             self.publish(node, Promise::InCib);
         }
@@ -240,7 +240,7 @@ impl Watchdogs {
     }
 
     /// A node has stored the last declaration of this one.
-    pub fn note_holder(&mut self, node: u32) {
+    fn note_holder(&mut self, node: u32) {
         if matches!(self.declared, Some((_, Promise::Withdrawn(_)))) {
             self.holders.insert(node);
             self.is_bound &= !self.votes.are_in_every_quorum(&self.holders) && self.rules.has(Rule::ReachEveryQuorum);

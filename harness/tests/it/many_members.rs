@@ -64,11 +64,10 @@ fn twice_the_members_take_about_twice_the_messages() {
     assert!(2 * many < 5 * few, "{few} messages among 12, {many} among 24");
 }
 
-/// A member of Metronome 0.1.0 cannot read batched requests.
 #[test]
-fn requests_are_batched_if_all_members_support_it() {
-    let (together, singly) = (messages(cluster(9, 12)), messages(cluster(9, 12).format("n9", 1)));
-    assert!(together + 40 < singly, "{together} messages, and {singly} beside the first release");
+fn requests_are_batched_in_a_large_group() {
+    let (together, singly) = (messages(cluster(9, 12)), messages(cluster(8, 12)));
+    assert!(together + 20 < singly, "{together} messages among nine, and {singly} among eight");
 }
 
 #[test]
@@ -78,7 +77,7 @@ fn probes_that_are_sent_ahead_run_no_more_at_once_than_others() {
         sent.iter().filter(|time| **time == sent[0]).count() / 9
     };
     let limited = cluster_with(9, 20, "batch-limit=100");
-    for (cluster, sent) in [(cluster(9, 20), 20), (cluster(9, 20).format("n9", 1), JOBS), (limited, JOBS)] {
+    for (cluster, sent) in [(cluster(9, 20), 20), (cluster(9, 20).pacemaker("n9"), JOBS), (limited, JOBS)] {
         let simulation = run_until_settled(cluster, 15);
         assert_eq!((sent_at_first(&simulation), most_at_once(&simulation)), (sent, JOBS));
         assert_eq!(times(&simulation, "Result of probe").len(), 9 * 20);

@@ -14,7 +14,7 @@ impl Machine {
         Some(cib_core::replica::Label::of_file(self.files["cib.xml"].as_bytes())?.id?.to_string())
     }
 
-    /// Makes the directory one of an older release.
+    /// Makes the directory one that was stored without an identity.
     fn remove_label(&mut self) {
         let text = self.files.get_mut("cib.xml").unwrap();
         text.truncate(text.rfind("<!-- cluster").unwrap());
@@ -150,7 +150,7 @@ fn the_last_copy_restores_a_majority_that_has_lost_its_disks() {
 }
 
 #[test]
-fn directories_of_older_releases_get_one_identity() {
+fn directories_without_an_identity_get_the_same_one() {
     let mut cluster = Cluster::ours(3);
     cluster.crash(&[0, 1, 2]);
     cluster.machines.iter_mut().for_each(Machine::remove_label);

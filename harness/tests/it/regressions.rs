@@ -125,9 +125,9 @@ always at most one vm
     assert_eq!(String::from_utf8_lossy(&output.stdout).lines().find(|line| line.contains("might be active")), None);
 }
 
-/// See `docs/hazards.md`, "Without the ownership record". A member of format 1 switches the record off.
+/// Beside Pacemaker the ownership record is off, and the status does not show whether the service has arrived.
 #[test]
-fn a_migration_target_that_leaves_in_maintenance_is_safe_only_with_the_record() {
+fn a_migration_target_that_leaves_in_maintenance_is_fenced_only_without_the_record() {
     let scenario = r#"
 nodes n1 n2 n3
 configure {
@@ -139,11 +139,12 @@ at 60s crm resource move vm n2
 at 61s crm node maintenance n2
 at 120s stop n2
 until 180s
+never n2 fenced
 "#;
     let failure = |more: &str| Case { name: "it".into(), text: format!("{scenario}{more}") }.failure(1);
     assert_eq!(failure(""), None);
-    let without_record = failure("format 1 n2").unwrap();
-    assert!(without_record.contains("vm runs on n1 and n2 at once"), "{without_record}");
+    let without_record = failure("pacemaker n2").unwrap();
+    assert!(without_record.contains("n2 fenced"), "{without_record}");
 }
 
 #[test]

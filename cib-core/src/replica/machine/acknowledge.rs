@@ -9,7 +9,7 @@ use crate::xml::Document;
 use core::time::Duration;
 
 /// After this time a change is acknowledged if more than half of all nodes have it on disk: every later majority then
-/// has it, too. A member of an earlier release does not say that it cannot store.
+/// has it, too. A member whose disk hangs does not say at once that it cannot store.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A change that the others must also have on disk before it is acknowledged.

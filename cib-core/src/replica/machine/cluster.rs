@@ -17,7 +17,7 @@ pub(super) struct Cluster {
     /// The label of the copy; `None` unless [`Replica::identify`] was called.
     pub(super) label: Option<Label>,
     proposal: u64,
-    nodes: usize,
+    pub(super) nodes: usize,
     /// A client has changed the configuration since the start.
     pub(super) configured: bool,
     /// The claims of this round, and what follows from them once all offers are there.
@@ -78,13 +78,9 @@ impl Replica {
         for (_, offer) in offers.iter_mut().filter(|(member, _)| is_blank(member)) {
             offer.version = Version::new(0, 0, 0);
         }
-        let verdict = match identity::agree(&offers, &self.cluster.claims) {
-            // Older releases send no history, and would decide otherwise.
-            Err(conflict) if offers.keys().all(|member| self.histories.contains_key(member)) => {
-                identity::without_blank(&offers, &self.cluster.claims, &conflict, is_blank).map(Some).ok_or(conflict)
-            }
-            verdict => verdict,
-        };
+        let verdict = identity::agree(&offers, &self.cluster.claims).or_else(|conflict| {
+            identity::without_blank(&offers, &self.cluster.claims, &conflict, is_blank).map(Some).ok_or(conflict)
+        });
         self.cluster.verdict = Some(verdict);
         self.outputs.extend(self.conflict().cloned().map(Output::Conflict));
         self.conflict().is_none()

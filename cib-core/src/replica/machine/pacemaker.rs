@@ -73,6 +73,7 @@ impl Replica {
     /// is stored before that. Requests that are in flight fail with `ECOMM`. From here on, requests come out as
     /// [`Output::Share`].
     pub fn join_pacemaker(&mut self) {
+        self.unsupported.clear();
         let unanswered = core::mem::take(&mut self.unanswered).into_values();
         for id in unanswered.chain(self.postponed.drain(..).filter_map(|(id, _)| id)) {
             self.replies.push(Output::Reply { id, result: Err(Code::Ecomm), output: None });

@@ -1,6 +1,6 @@
 //! Remembers the true status after a tool has overwritten it, until it is restored.
 //!
-//! Pacemaker and older releases do not [screen](Cib::screen) the requests of their tools, and all members must carry
+//! Pacemaker does not [screen](Cib::screen) the requests of its tools, and all members must carry
 //! these out alike. So the replica keeps a second document, whose status gets every change but those.
 
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Requests and responses. Their JSON is that of release 0.3.0, on the ring and on the control socket.
+//! Requests and responses. Their JSON is a wire format, on the ring and on the control socket.
 //!
 //! A new field is optional.
 
@@ -169,7 +169,7 @@ pub struct Response {
     /// After [`Request::Put`]: whether its release writes ACLs.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub writes_acls: bool,
-    /// The id of its uncommitted change. Release 0.3.0 does not report it.
+    /// The id of its uncommitted change.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub change: Option<u64>,
 }
@@ -192,7 +192,7 @@ pub struct Responses {
     pub by_name: BTreeMap<String, Result<Response, String>>,
     /// Nodes that are listed, and not in the ring.
     pub absent: Vec<String>,
-    /// Members without a server: older releases, and ring members without a node.
+    /// Members without a server: ring members without a node.
     pub older: Vec<String>,
 }
 

@@ -53,7 +53,7 @@ use totem_core::member::{GroupChange, Output};
 pub const ROLLBACK_TIMEOUT: Duration = Duration::from_secs(60);
 /// The largest file that is sent, in bytes. The cluster's own messages wait behind it.
 pub const MAX_FILE_SIZE: u64 = 4 << 20;
-/// The name of the servers' process group. Releases before 0.3.0 do not join it.
+/// The name of the servers' process group.
 pub const GROUP: &[u8] = b"metronome-errands";
 
 /// [`GROUP`], for joining and sending.

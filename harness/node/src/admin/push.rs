@@ -18,7 +18,7 @@ pub enum PushError {
     Call(#[from] io::Error),
     /// These members have no server.
     #[error(
-        "an older release, or only a ring member, runs on {}: copy the file by hand (then `corosync-cfgtool -R`, if \
+        "only a ring member runs on {}: copy the file by hand (then `corosync-cfgtool -R`, if \
          the ring reads it)",
         .0.join(", ")
     )]

@@ -58,8 +58,8 @@ pub struct NodeConfig {
     /// Features of the program that embeds the engine: [`Status::lacks`](crate::upgrade::Status::lacks) tells which
     /// nodes do not have one yet.
     pub features: Vec<String>,
-    /// Supported message formats. Only tests change this, to emulate another release: `1..=1` is Metronome 0.1.0, and
-    /// `0..=0` is Pacemaker, which uses only its own protocol and process groups.
+    /// Supported message formats. Only tests change this, to emulate Pacemaker with `0..=0`: it uses only its own
+    /// protocol and process groups.
     pub formats: RangeInclusive<u32>,
     /// Reports every message and change of the ring as [`crate::Event::Order`].
     pub observed: bool,
@@ -179,16 +179,12 @@ impl NodeConfig {
         member.accelerate(self.totem.accelerated_window());
         member.introduce(NodeList::of(&self.totem, &self.ports));
         let mut signs = member::Signs::default();
-        signs.ignore_paths = self.ignores_paths();
+        signs.ignore_paths = self.emulates_pacemaker();
         member.heed(signs);
         Ok(member)
     }
 
-    /// Whether this node stands for Pacemaker or the first release in a simulation.
-    pub(crate) fn ignores_paths(&self) -> bool {
-        *self.formats.end() <= 1
-    }
-
+    /// Whether this node stands for Pacemaker in a simulation.
     pub(crate) fn emulates_pacemaker(&self) -> bool {
         *self.formats.end() == PACEMAKERS
     }

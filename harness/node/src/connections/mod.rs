@@ -34,7 +34,7 @@ struct RemoteHost {
 pub(crate) enum Output {
     Driver(RemoteOutput),
     Controller(RemoteInput),
-    /// The host has accepted the connection, and has this inventory. `pacemaker-remoted` and older releases have none.
+    /// The host has accepted the connection, and has this inventory. `pacemaker-remoted` has none.
     Connected {
         inventory: Option<BTreeMap<String, Resource>>,
         is_handed_over: bool,
@@ -56,7 +56,7 @@ impl Connections {
         &mut self.outbox
     }
 
-    /// The connected hosts with their introductions; `None` for hosts of Metronome 0.1.0.
+    /// The connected hosts with their introductions; `None` until a host has sent one.
     pub(crate) fn hosts(&self) -> impl Iterator<Item = (&str, Option<&Introduction>)> {
         self.hosts.iter().map(|(name, host)| (name.as_str(), host.introduction.as_ref()))
     }

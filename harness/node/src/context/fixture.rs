@@ -41,7 +41,7 @@ impl Fixture {
     /// These nodes are in the group, and have introduced themselves.
     pub(crate) fn with_group(mut self, group: &[NodeId]) -> Fixture {
         self.membership.set_group(group.to_vec());
-        group.iter().for_each(|&id| self.releases.introduced(id, self.releases.introduction(1).unwrap()));
+        group.iter().for_each(|&id| self.releases.introduced(id, self.releases.introduction(1)));
         self
     }
 

@@ -99,9 +99,14 @@ impl<'a> Context<'a> {
         self.replica.is_beside_pacemaker()
     }
 
-    /// Whether a member announces migrations and stores promises; `None` until its release is known.
-    pub(crate) fn has_inventory(&self, id: NodeId) -> Option<bool> {
-        if self.is_beside_pacemaker() { Some(false) } else { self.releases.has_inventory(id) }
+    /// Whether this node is in a group that speaks Pacemaker's protocol.
+    pub(crate) fn is_in_pacemaker_group(&self) -> bool {
+        self.is_beside_pacemaker() && !self.group().is_empty()
+    }
+
+    /// Whether a member is known to speak Metronome's protocol, and so announces migrations and stores promises.
+    pub(crate) fn speaks_own_protocol(&self, id: NodeId) -> bool {
+        !self.is_beside_pacemaker() && self.releases.is_introduced(id)
     }
 
     /// Whether this node has joined a coordinator, and has the cluster's configuration.
@@ -109,19 +114,9 @@ impl<'a> Context<'a> {
         self.cib_is_synchronized() && matches!(self.state(), State::NotDc | State::TransitionEngine | State::Idle)
     }
 
-    /// The other members that know promises only from the CIB.
-    pub(crate) fn older_members(&self) -> Vec<NodeId> {
-        self.membership
-            .group()
-            .iter()
-            .copied()
-            .filter(|&id| id != self.config.id && self.has_inventory(id) == Some(false))
-            .collect()
-    }
-
-    /// Whether the group is large and all its members support batched and compressed messages.
+    /// Whether the group is large and all its members are known to read batched and compressed messages.
     pub(crate) fn sends_bulk(&self) -> bool {
-        self.group().len() > FEW_MEMBERS && !self.is_beside_pacemaker() && self.releases.read_bulk(self.group())
+        self.group().len() > FEW_MEMBERS && !self.is_beside_pacemaker() && self.releases.are_introduced(self.group())
     }
 
     pub(crate) fn is_fencing_enabled(&self) -> bool {

@@ -7,8 +7,8 @@ use cib_core::rules::is_true;
 use harness_ownership::Role;
 use totem_core::member::Signs;
 
-/// Members that speak this format have a supervisor: while services run without their node, it holds the node's
-/// connections and ports.
+/// Members that announce this format run Metronome, not Pacemaker, and so have a supervisor: while services run without
+/// their node, it holds the node's connections and ports.
 const SUPERVISED: u32 = 2;
 
 /// What the ring was last told about the detection of failures.
@@ -34,7 +34,7 @@ impl Detection {
         signs.silence = fencing && !watchdogs && cx.config.totem.map.get_u32("totem.token").is_none();
         let own_pings = |key: &str| key.starts_with("totem.interface.") && key.contains(".knet_ping_");
         signs.no_answer = signs.silence && !cx.config.totem.map.iter().any(|(key, _)| own_pings(key));
-        signs.ignore_paths = cx.config.ignores_paths() || cx.controller.options().ignores_quorum;
+        signs.ignore_paths = cx.config.emulates_pacemaker() || cx.controller.options().ignores_quorum;
         signs.priority = self.signs.priority;
         debug_assert!(!watchdogs || !(signs.closed_ports || signs.silence || signs.no_answer));
         (std::mem::replace(&mut self.signs, signs) != signs).then_some(Wish::Heed(signs))
@@ -46,8 +46,8 @@ impl Detection {
         let entries = inventory.entries();
         let count = |role| entries.values().filter(|entry| entry.role >= role).take(1023).count() as u32;
         let mut priority = count(Role::Promoted) << 21 | count(Role::Started) << 7 | u32::from(!is_in_standby(cx));
-        // Older releases know no priorities, and all members have to prefer the same set.
-        if cx.group().iter().any(|&id| cx.has_inventory(id) == Some(false)) {
+        // Corosync beneath Pacemaker knows no priorities, and all members have to prefer the same set.
+        if cx.is_in_pacemaker_group() {
             priority = 0;
         }
         (std::mem::replace(&mut self.signs.priority, priority) != priority).then_some(Wish::Prioritise(priority))

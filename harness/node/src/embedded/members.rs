@@ -165,7 +165,7 @@ fn failure(error: PushError) -> Outcome {
         cause => cause,
     };
     Outcome::Refused(RequestError::NotNow(match cause {
-        PushError::Unsupported(names) => format!("not joined yet, or of an older release: {}", names.join(", ")),
+        PushError::Unsupported(names) => format!("not joined yet: {}", names.join(", ")),
         cause => cause.to_string().replace(" (or use --force)", ""),
     }))
 }

@@ -1,18 +1,18 @@
-//! Converts between typed events and the released [`Event`], whose warnings have only a text.
+//! Converts between typed events and [`Event`], whose warnings have only a text.
 
 use super::timeline::{ATTENTION, Kind};
 use crate::{Event, EventOr, NodeEvent, RefusalReason, RefusedOperation};
 use agents::executor::ToleratedTimeout;
 
 impl NodeEvent {
-    /// The event in its released form.
+    /// The event as an [`Event`].
     pub fn released(self) -> Event {
         if let NodeEvent::Basic(event) = self { event } else { Event::Warning(self.to_string()) }
     }
 }
 
 impl<O> EventOr<O> {
-    /// The output in its released form. `wrap` makes one of an event.
+    /// The output itself, or the one that `wrap` makes of the event.
     pub(crate) fn released(self, wrap: fn(Event) -> O) -> O {
         match self {
             EventOr::Event(event) => wrap(event.released()),

@@ -9,7 +9,7 @@ use std::fmt;
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub enum NodeEvent {
-    /// An event of the first release. A warning here is a detail, whatever its text.
+    /// An [`Event`]. A warning here is a detail, whatever its text.
     Basic(Event),
     /// A problem on which an administrator has to act.
     Attention(String),

@@ -39,7 +39,7 @@
 //!
 //! This is format 1. New fields may be added, but none is removed or changes its meaning. All fields except `time`,
 //! `node` and `text` may be missing. Readers ignore fields and lines that they do not know, and replace an unknown kind
-//! or severity by a general one. Releases up to 0.4.0 write neither `topic` nor `edits`, and look at texts instead.
+//! or severity by a general one. Journals of releases up to 0.4.0 have neither `topic` nor `edits`.
 
 mod alerts;
 pub(crate) mod cib_changes;

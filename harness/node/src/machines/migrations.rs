@@ -126,6 +126,6 @@ fn receiver_of_announcement(
     let target = (operation.task == "migrate_to").then(|| operation.meta("migrate_target"))??;
     let remote = cx.controller.remotes().find(|it| it.name == target);
     let member = remote.map_or_else(|| cx.membership.id_of(&cx.canonical_name(target)), |it| it.host)?;
-    let understands = cx.group().contains(&member) && cx.has_inventory(member) == Some(true);
+    let understands = cx.group().contains(&member) && cx.speaks_own_protocol(member);
     (understands && claims.is_shared()).then(|| (member, remote.map(|it| it.name.clone())))
 }

@@ -50,11 +50,8 @@ impl Ownership {
 
     /// The group or the ring has changed. Call [`Self::update_support`] next.
     pub(crate) fn begin_view(&mut self, cx: &Context<'_>) {
-        debug_assert!(self.stayed(cx).is_some(), "a view needs a synchronised ring and a group");
+        debug_assert!(self.can_begin_view(cx), "a view needs a synchronised ring and a group");
         let stayed = std::mem::replace(&mut self.stayed, cx.group().iter().copied().collect());
-        if !cx.releases.first_release().is_empty() && cx.releases.supports_negotiation() {
-            self.send(Content::WithoutIntroduction(cx.releases.first_release().clone()));
-        }
         let view = View {
             id: cx.membership.view_number().into(),
             sequence: cx.membership.sequence().unwrap_or(1),
@@ -64,7 +61,7 @@ impl Ownership {
         match self.support {
             Support::Unknown(_) => {}
             Support::All => self.support = Support::Unknown(Vec::new()),
-            Support::NotAll => {
+            Support::BesidePacemaker => {
                 self.record.reset();
                 self.support = Support::Unknown(Vec::new());
             }
@@ -73,18 +70,17 @@ impl Ownership {
         self.record.handle_view(view);
     }
 
-    /// Call this when a member's release has become known.
+    /// Call this when a member has introduced itself.
     pub(crate) fn update_support(&mut self, cx: &Context<'_>) {
-        let answers: Vec<Option<bool>> = cx.group().iter().map(|&id| cx.releases.has_ownership_record(id)).collect();
-        if cx.is_beside_pacemaker() || !cx.releases.supports_negotiation() || answers.contains(&Some(false)) {
-            (self.support, self.is_taking_over) = (Support::NotAll, true);
+        if cx.is_beside_pacemaker() {
+            (self.support, self.is_taking_over) = (Support::BesidePacemaker, true);
             self.record.reset();
-        } else if !answers.contains(&None) && !cx.group().is_empty() {
+        } else if cx.releases.are_introduced(cx.group()) && !cx.group().is_empty() {
             match std::mem::replace(&mut self.support, Support::All) {
                 Support::Unknown(held) => held.into_iter().for_each(|it| self.send(Content::Record(it))),
                 Support::All => {}
-                // The member without a record has gone. The view without it is still to come.
-                Support::NotAll => self.support = Support::NotAll,
+                // The cluster has left Pacemaker's protocol. Its first view is still to come.
+                Support::BesidePacemaker => self.support = Support::BesidePacemaker,
             }
         }
     }
@@ -101,13 +97,13 @@ impl Ownership {
         message: Message,
     ) {
         match message.0 {
-            Content::Record(_) if matches!(self.support, Support::NotAll) => {}
+            Content::Record(_) if matches!(self.support, Support::BesidePacemaker) => {}
             Content::Record(message) => {
                 self.reported_in_sync.extend(self.record.is_from_in_sync_replica(&message).then_some(from));
                 self.record.handle_message(&member(from), message);
             }
             Content::Refused(dispute) => self.take_dispute(cx, connections, &dispute),
-            Content::WithoutIntroduction(ids) => self.outbox.push(Output::FirstRelease(ids)),
+            Content::WithoutIntroduction(_) => {}
         }
     }
 
@@ -138,13 +134,6 @@ impl Ownership {
         self.review_hidden_migrations();
     }
 
-    /// A member has turned out to run the first release. The coordinator tells those that have missed its join.
-    pub(crate) fn announce_first_release(&mut self, cx: &Context<'_>, id: NodeId) {
-        if cx.is_dc() && cx.releases.supports_negotiation() {
-            self.send(Content::WithoutIntroduction([id].into()));
-        }
-    }
-
     /// Acts on what has changed around the record. Call it before [`Self::advance`].
     pub(crate) fn review(&mut self, cx: &Context<'_>, watchdog: &Watchdog, fencer: &Fencer, connections: &Connections) {
         let is_in_sync = self.record.is_in_sync();
@@ -162,7 +151,7 @@ impl Ownership {
         match (output, &mut self.support) {
             (Broadcast(message), Support::All) => self.send(Content::Record(message)),
             (Broadcast(message), Support::Unknown(held)) => held.push(message),
-            (Broadcast(_), Support::NotAll) => {}
+            (Broadcast(_), Support::BesidePacemaker) => {}
             (Run(machine, call), _) => {
                 if let Some(operation) = self.waiting.remove(&(machine, call)) {
                     self.run_allowed(cx, operation, || watchdog.may_activate(cx, is_leaving));

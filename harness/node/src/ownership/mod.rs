@@ -30,7 +30,8 @@ enum Support {
     /// Not all have introduced themselves. The messages for them wait.
     Unknown(Vec<harness_ownership::Message>),
     All,
-    NotAll,
+    /// The members speak Pacemaker's protocol, which has none.
+    BesidePacemaker,
 }
 
 #[derive(Clone, Debug)]
@@ -81,8 +82,6 @@ pub(crate) enum Output {
         claimed: Name,
         refused: Primitive,
     },
-    /// These members run Metronome 0.1.0.
-    FirstRelease(BTreeSet<NodeId>),
     /// An administrator has confirmed that this member is off.
     ConfirmedOff(NodeId),
 }
@@ -146,9 +145,8 @@ impl Ownership {
         self.is_ring_changing = false;
     }
 
-    /// The members that have been in the group since the last view; `None` if the next one cannot begin yet.
-    pub(crate) fn stayed(&self, cx: &Context<'_>) -> Option<&BTreeSet<NodeId>> {
-        (!self.is_ring_changing && !cx.group().is_empty()).then_some(&self.stayed)
+    pub(crate) fn can_begin_view(&self, cx: &Context<'_>) -> bool {
+        !self.is_ring_changing && !cx.group().is_empty()
     }
 
     pub(crate) fn poll_timeout(&self) -> Option<Duration> {
@@ -188,7 +186,7 @@ impl Ownership {
 
     /// Whether the other members get the claims of this node.
     pub(crate) fn is_shared(&self) -> bool {
-        !matches!(self.support, Support::NotAll)
+        !matches!(self.support, Support::BesidePacemaker)
     }
 
     /// Whether the node `me`, or a remote one, has a claim as the target of a migration.

@@ -177,7 +177,7 @@ impl Ownership {
         self.record.handle_disconnected(remote);
     }
 
-    /// Takes over what the status shows on the remote nodes that are connected here. Other releases may have started
+    /// Takes over what the status shows on the remote nodes that are connected here. Pacemaker may have started
     /// it.
     pub(super) fn claim_remote_resources(&mut self, cx: &Context<'_>, connections: &Connections) {
         let remotes: Vec<String> = connections.hosts().map(|(name, _)| name.to_owned()).collect();

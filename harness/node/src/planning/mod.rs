@@ -140,9 +140,9 @@ impl Planning {
         let graph = match plan {
             Ok(mut plan) => {
                 self.report(cx, watchdog, &mut plan);
-                // An older release would record such a probe, and so hide a change of parameters.
+                // Pacemaker would record such a probe, and so hide a change of parameters.
                 let mut reprobes = std::mem::take(&mut plan.reprobes);
-                if cx.group().iter().any(|&id| cx.has_inventory(id) == Some(false)) {
+                if cx.is_in_pacemaker_group() {
                     reprobes.forget_later();
                 }
                 self.outbox.push(Output::Reprobes(request.reference, reprobes));

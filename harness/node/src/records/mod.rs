@@ -57,10 +57,10 @@ pub(crate) fn inquiry(
         upgrade::Waits::Upgrade { node } if node == release.name && release.is_pacemaker() => {
             Some(format!("{node} runs Pacemaker, which cannot send its history"))
         }
-        upgrade::Waits::Upgrade { node } if node == release.name => {
-            let runs = release.release.as_deref().unwrap_or("0.1.0");
-            Some(format!("{node} runs Metronome {runs}, which cannot send its history"))
-        }
+        upgrade::Waits::Upgrade { node } if node == release.name => Some(match &release.release {
+            Some(runs) => format!("{node} runs Metronome {runs}, which cannot send its history"),
+            None => format!("{node} has not joined yet"),
+        }),
         _ => None,
     });
 
@@ -120,7 +120,6 @@ mod tests {
     fn nodes_answer_what_is_asked_of_them() {
         let (node, mut records) = (Fixture::new(2, ""), Records::default());
         let status = node.releases.status(node.membership.names(), &[1], true);
-        // A node that has not introduced itself is away, or runs a release that does not know such questions.
         let ask = |name: &str| inquiry(&status, name, (1, 5), RecordQuestion::new("events"));
         assert_eq!(ask("n2"), Err("n2 is not connected".to_owned()));
         assert_eq!(ask("n3"), Err("there is no node 'n3'".to_owned()));

@@ -122,7 +122,7 @@ pub enum RemoteHostOutput {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum RemoteHostNotice {
-    /// The cluster node that uses this host has introduced itself. Nodes of Metronome 0.1.0 do not.
+    /// The cluster node that uses this host has introduced itself.
     Served(Introduction),
     /// A message could not be read and was ignored.
     PassedOver {
@@ -353,7 +353,7 @@ impl RemoteExecutor {
         self.notices.pop_front()
     }
 
-    /// The node that is served; `None` if it has not introduced itself, as nodes of Metronome 0.1.0 do not.
+    /// The node that is served; `None` if it has not introduced itself.
     pub fn node(&self) -> Option<&Introduction> {
         self.node.as_ref()
     }
@@ -501,7 +501,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_says_who_it_is_and_one_of_the_first_release_does_not() {
+    fn an_introduction_counts_only_for_its_connection() {
         let mut executor = RemoteExecutor::new(Duration::ZERO, Duration::ZERO);
         receive(&mut executor, 1, 7, &ToRemote::Hello { take_over: false });
         assert_eq!(executor.node(), None);
@@ -511,6 +511,6 @@ mod tests {
         let notice = executor.poll_notice().expect("told").to_string();
         assert!(notice.starts_with("n1 is connected to this host (release "), "{notice}");
         receive(&mut executor, 2, 8, &ToRemote::Hello { take_over: true });
-        assert_eq!(executor.node(), None, "another node, of the first release");
+        assert_eq!(executor.node(), None, "another node, which has not introduced itself");
     }
 }

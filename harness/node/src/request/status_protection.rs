@@ -14,8 +14,8 @@ use std::collections::BTreeSet;
 
 impl Requests {
     pub(super) fn screen(&mut self, cx: &Context<'_>, mut request: Request) -> Result<Request, Code> {
-        // A node that emulates Pacemaker or Metronome 0.1.0 sends what those send.
-        if *cx.config.formats.end() < 2 {
+        // A node that emulates Pacemaker sends what that sends.
+        if cx.config.emulates_pacemaker() {
             return Ok(request);
         }
         let cib = cx.replica.trusted();

@@ -64,8 +64,8 @@ impl Services {
         self.output(crate::Output::Run(call));
     }
 
-    /// The remote hosts that this node is connected to, by name, with their introductions; `None` for hosts of
-    /// Metronome 0.1.0, which send none.
+    /// The remote hosts that this node is connected to, by name, with their introductions; `None` until a host has
+    /// sent one.
     pub fn remote_hosts(&self) -> impl Iterator<Item = (&str, Option<&Introduction>)> {
         self.connections.hosts()
     }

@@ -47,7 +47,7 @@ impl Services {
             }
             fencer::Output::Done(verdict) => self.with_fencing(now, |it, cx, _| it.handle_verdict(cx, &verdict)),
             fencer::Output::Notify { mut record, .. } => {
-                // Pacemaker and older releases pass the name on as it was typed.
+                // Pacemaker passes the name on as it was typed.
                 record.target = self.canonical_name(&record.target);
                 self.with_ownership(now, |it, cx, _| it.note_fencing_result(cx, &record));
                 self.machines.note_claims_changed();

@@ -5,6 +5,7 @@ use crate::metadata_runs::MetadataRuns;
 use crate::pacemaker::codec::Group;
 use crate::ring::waiting;
 use crate::storage::durable::Storage;
+use crate::supervisor::STAY_DOWN;
 use crate::{EventOr, Output, RemoteEvent, storage};
 use agents::executor::KillScope;
 use agents::standard::{Exit, RunId};
@@ -104,6 +105,9 @@ impl Services {
 
     pub(crate) fn take_timeout(&mut self, now: Duration) {
         let due = |at: Option<Duration>| at.is_some_and(|at| at <= now);
+        if due(self.releases.ends_at()) {
+            self.ending = Some(STAY_DOWN);
+        }
         if due(self.replica.poll_timeout()) {
             self.replica.handle_timeout(now);
         }
@@ -155,6 +159,7 @@ impl Services {
             self.shutdown.poll_timeout(),
             self.planning.poll_timeout(),
             self.watchdog.poll_timeout(),
+            self.releases.ends_at(),
         ]
         .into_iter()
         .flatten()

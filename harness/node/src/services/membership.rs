@@ -171,11 +171,10 @@ impl Services {
         }
     }
 
-    /// Call this when the members or their known releases change.
+    /// Call this when the members change, or one has introduced itself.
     pub(super) fn update_controller_features(&mut self) {
         self.controller.send_probes_ahead(self.last_context().sends_bulk());
-        self.controller
-            .allow_concurrent_transitions(self.releases.support_concurrent_transitions(self.membership.group()));
+        self.controller.allow_concurrent_transitions(self.releases.are_introduced(self.membership.group()));
     }
 
     pub(super) fn update_failure_detection(&mut self) {

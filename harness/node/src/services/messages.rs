@@ -23,7 +23,9 @@ impl Services {
 
     /// Sends to Metronome's own group.
     pub(super) fn send_message(&mut self, message: &Message) {
-        self.outgoing.send(&context!(self, self.last_pass), message);
+        if !self.releases.is_leaving() {
+            self.outgoing.send(&context!(self, self.last_pass), message);
+        }
     }
 
     pub(super) fn send_to_controller(&mut self, to: NodeId, message: controller::Message) {
@@ -46,7 +48,7 @@ impl Services {
     pub(super) fn ordered(&mut self, now: Duration, from: NodeId, ring: RingId, seq: u32, payload: &[u8]) {
         let (stamp, message) = Message::decode(payload, *self.config.formats.end());
         self.note_delivery(from, ring, seq, stamp);
-        self.read(now, from, stamp, message);
+        self.read(now, from, message);
     }
 
     fn note_delivery(&mut self, from: NodeId, ring: RingId, seq: u32, stamp: Option<Stamp>) {
@@ -56,22 +58,18 @@ impl Services {
     }
 
     /// Handles a message of Metronome's own group.
-    pub(crate) fn read(&mut self, now: Duration, from: NodeId, stamp: Option<Stamp>, message: Result<Message, Unread>) {
+    pub(crate) fn read(&mut self, now: Duration, from: NodeId, message: Result<Message, Unread>) {
+        if message.as_ref().is_ok_and(|message| self.is_refused(from, message)) {
+            return;
+        }
         match message {
-            Ok(Message::First(envelope)) => self.read_envelope(now, from, stamp, envelope),
+            Ok(Message::First(envelope)) => self.read_envelope(now, from, envelope),
             Ok(Message::Orders(Orders { to, all })) => {
                 for order in all {
-                    self.read_envelope(now, from, stamp, Envelope::Controller(Receiver::Node(to), order));
+                    self.read_envelope(now, from, Envelope::Controller(Receiver::Node(to), order));
                 }
             }
-            Ok(Message::Introduction(introduction)) => {
-                let confirmed = introduction.confirmed;
-                self.releases.introduced(from, introduction);
-                self.update_failure_detection();
-                self.update_controller_features();
-                self.update_ownership_support();
-                self.learn_format(now, confirmed, from);
-            }
+            Ok(Message::Introduction(introduction)) => self.take_introduction(now, from, introduction),
             Ok(Message::Confirmation(Confirmation { format, .. })) => self.learn_format(now, format, from),
             Ok(Message::Inquiry(inquiry)) => {
                 if let Some(refusal) = self.records.handle_inquiry(self.config.id, from, inquiry) {
@@ -92,17 +90,11 @@ impl Services {
         }
     }
 
-    fn read_envelope(&mut self, now: Duration, from: NodeId, stamp: Option<Stamp>, envelope: Envelope) {
+    fn read_envelope(&mut self, now: Duration, from: NodeId, envelope: Envelope) {
         if self.is_beside_pacemaker() {
             return self.with_peers(now, |it, cx, _| it.receive_native(cx, from, &envelope));
         }
-        let Some(stamp) = stamp else { return };
-        if let Some(mismatch) = self.releases.report_mismatch(from, stamp, &envelope) {
-            self.warn(format!("{} cannot be a member: {mismatch}", self.name_of(from)));
-        }
-        if self.releases.accepts(from, stamp, &envelope) {
-            self.receive(now, from, envelope);
-        }
+        self.receive(now, from, envelope);
     }
 
     pub(super) fn log_unreadable(&mut self, from: NodeId, unread: Unread) {
@@ -117,10 +109,6 @@ impl Services {
         match envelope {
             Envelope::Controller(to, message) => {
                 self.fencing.note_message(from, to, &message);
-                if !self.is_beside_pacemaker() && self.releases.note_join(from, &message) {
-                    self.with_ownership(now, |it, cx, _| it.announce_first_release(cx, from));
-                    self.update_ownership_support();
-                }
                 if let controller::Message::RemoteState(RemoteNode { name, member: true, .. }) = &message {
                     self.fencing.note_connection(now, name, from);
                     self.fencer.handle_remote_connected(name);

@@ -46,6 +46,7 @@ mod start;
 mod status;
 mod storage;
 mod supervisor;
+mod unsupported;
 mod upgrade;
 mod watchdog;
 

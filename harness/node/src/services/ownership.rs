@@ -35,10 +35,6 @@ impl Services {
             Output::Probe { remote, claimed, refused } => self.with_machines(now, |it, cx, claims| {
                 it.probe_disputed(cx, claims, remote.as_deref(), &claimed, &refused)
             }),
-            Output::FirstRelease(ids) => {
-                self.releases.note_first_release(ids);
-                self.update_ownership_support();
-            }
             Output::ConfirmedOff(id) => self.with_watchdog(now, |it, cx| it.end_withdrawal(cx, id)),
         }
     }
@@ -69,15 +65,15 @@ impl Services {
 
     /// Call this when the group has changed, or the new ring is synchronised.
     pub(super) fn begin_ownership_view(&mut self) {
-        let Some(stayed) = self.ownership.stayed(&context!(self, self.last_pass)) else { return };
-        self.releases.forget_first_release(stayed);
-        self.with_ownership(self.last_pass, |it, cx, _| it.begin_view(cx));
-        self.update_ownership_support();
+        if self.ownership.can_begin_view(&context!(self, self.last_pass)) {
+            self.with_ownership(self.last_pass, |it, cx, _| it.begin_view(cx));
+            self.update_ownership_support();
+        }
     }
 
-    /// Call this when a member's release has become known.
+    /// Call this when a member has introduced itself.
     pub(super) fn update_ownership_support(&mut self) {
-        self.with_watchdog(self.last_pass, Watchdog::note_older_releases);
+        self.with_watchdog(self.last_pass, Watchdog::note_pacemaker_peers);
         self.with_ownership(self.last_pass, |it, cx, _| it.update_support(cx));
     }
 

@@ -49,6 +49,7 @@ impl Services {
                     self.ending = Some(STAY_DOWN);
                 }
             }
+            replica::Output::Unsupported => self.refuse_unsupported(now),
             replica::Output::Superseded(change) => self.call_attention(describe_superseded(&self.context(now), change)),
             replica::Output::Diverged { member, version } => {
                 self.warn(format!("the CIB of {} differs at version {version}", self.name_of(member.0)));

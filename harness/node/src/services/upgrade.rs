@@ -3,7 +3,7 @@
 use super::Services;
 use crate::supervisor::STAY_DOWN;
 use crate::upgrade::{NewFormat, Refusal, Status};
-use crate::wire::{Confirmation, Envelope, Message};
+use crate::wire::{Confirmation, Envelope, Introduction, Message};
 use policy_core::coordinator::controller::NodeId;
 use std::time::Duration;
 
@@ -54,9 +54,21 @@ impl Services {
         if let Some(message) = crate::membership::name_announcement(&self.config, &self.attributes) {
             self.broadcast(Envelope::Attributes(message));
         }
-        if let Some(introduction) = self.releases.introduction(self.config.life) {
-            self.send_message(&Message::Introduction(introduction));
+        self.send_message(&Message::Introduction(self.releases.introduction(self.config.life)));
+    }
+
+    pub(super) fn take_introduction(&mut self, now: Duration, from: NodeId, introduction: Introduction) {
+        let confirmed = introduction.confirmed;
+        self.releases.introduced(from, introduction);
+        if self.releases.is_introduced(from) {
+            self.update_failure_detection();
+            self.update_controller_features();
+            self.update_ownership_support();
+        } else if self.is_beside_pacemaker() {
+            // Both speak Pacemaker's protocol until the upgrade is confirmed, and that waits for this member.
+            self.call_attention(self.releases.describe_unsupported(from, &self.name_of(from)));
         }
+        self.learn_format(now, confirmed, from);
     }
 
     pub(super) fn learn_format(&mut self, now: Duration, format: u32, from: NodeId) {

@@ -47,9 +47,7 @@ impl Services {
                 self.with_watchdog(now, Watchdog::review);
                 self.with_ownership(now, Ownership::update_nodes);
             }
-            Output::Write { write, durable } => {
-                self.write_cib(now, if durable { Writer::Client(0) } else { Writer::Nobody }, &[write]);
-            }
+            Output::Write(write) => self.write_cib(now, Writer::Nobody, &[write]),
             Output::Ineffective(text) => {
                 if self.problems.set(WATCHDOG_INEFFECTIVE, text.as_deref()) {
                     self.announce_problems(now);

@@ -1,4 +1,4 @@
-//! Announces a disk failure in a node attribute that every release understands. The other members then stop waiting for
+//! Announces a disk failure in a node attribute. The other members then stop waiting for
 //! that disk, all tools show the failure, and another node becomes coordinator.
 
 use crate::context::Context;

@@ -1,11 +1,12 @@
 //! What a node knows of the other nodes' releases.
 
 use super::status::{Release, Status};
-use crate::wire::{Envelope, Introduction, Stamp, Unread};
+use crate::wire::{Introduction, Unread};
 use crate::{NodeConfig, NodeError};
-use policy_core::coordinator::controller::{self, FeatureSet, Formats};
+use policy_core::coordinator::controller::Formats;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
 /// The maximum number of kinds of unreadable messages that are logged for one sender.
 const MAX_KINDS: usize = 16;
@@ -39,10 +40,8 @@ pub(crate) struct Members {
     known: BTreeMap<u32, Known>,
     /// Kinds of unreadable messages that were logged, by sender.
     unread: BTreeMap<u32, BTreeSet<Unread>>,
-    /// Nodes that cannot be members and were logged as such, with their incarnation.
-    refused: BTreeSet<(u32, u32)>,
-    /// The members that run Metronome 0.1.0, which sends no introduction.
-    first_release: BTreeSet<u32>,
+    /// This node has refused the cluster, and ends at this time at the latest.
+    ends_at: Option<Duration>,
 }
 
 impl Members {
@@ -72,8 +71,7 @@ impl Members {
             formats: Formats::new(*formats.start(), *formats.end()).confirmed(confirmed),
             known: BTreeMap::new(),
             unread: BTreeMap::new(),
-            refused: BTreeSet::new(),
-            first_release: BTreeSet::new(),
+            ends_at: None,
         }
     }
 
@@ -90,16 +88,11 @@ impl Members {
         self.formats = self.formats.confirmed(format);
     }
 
-    /// Whether this node knows a format beyond 1. One that does not sends no introductions, like Metronome 0.1.0.
-    pub(crate) fn supports_negotiation(&self) -> bool {
-        self.formats.newest > 1
-    }
-
     /// The introduction of this node for this incarnation.
-    pub(crate) fn introduction(&self, incarnation: u32) -> Option<Introduction> {
+    pub(crate) fn introduction(&self, incarnation: u32) -> Introduction {
         let Formats { oldest, newest, confirmed, .. } = self.formats;
         let (release, features) = (self.release.clone(), self.features.clone());
-        self.supports_negotiation().then_some(Introduction {
+        Introduction {
             incarnation,
             release,
             oldest,
@@ -110,7 +103,7 @@ impl Members {
             concurrent_transitions: true,
             ownership: true,
             inventory: true,
-        })
+        }
     }
 
     /// These nodes have joined the group, perhaps with another release than before.
@@ -123,14 +116,45 @@ impl Members {
     }
 
     pub(crate) fn introduced(&mut self, from: u32, introduction: Introduction) {
-        if self.supports_negotiation() {
-            self.known.insert(from, Known { introduction, is_current: true });
-        }
+        self.known.insert(from, Known { introduction, is_current: true });
     }
 
-    /// Whether this incarnation of a node has introduced itself.
-    fn knows(&self, id: u32, incarnation: u32) -> bool {
-        id == self.me || self.known.get(&id).is_some_and(|known| known.introduction.incarnation == incarnation)
+    fn current(&self, id: u32) -> Option<&Introduction> {
+        self.known.get(&id).filter(|known| known.is_current).map(|known| &known.introduction)
+    }
+
+    /// Whether a member has introduced itself since it joined, with a supported release.
+    pub(crate) fn is_introduced(&self, id: u32) -> bool {
+        self.current(id).is_some_and(Introduction::is_supported)
+    }
+
+    /// The same for all members of a group.
+    pub(crate) fn are_introduced(&self, group: &[u32]) -> bool {
+        group.iter().all(|&id| self.is_introduced(id))
+    }
+
+    /// Whether a member has introduced itself since it joined, with a release before 0.6.0.
+    pub(crate) fn is_unsupported(&self, id: u32) -> bool {
+        self.current(id).is_some_and(|introduction| !introduction.is_supported())
+    }
+
+    /// What to tell the administrator about an unsupported member.
+    pub(crate) fn describe_unsupported(&self, id: u32, name: &str) -> String {
+        let release = self.current(id).map_or("0.1.0", |introduction| &introduction.release);
+        format!("{name} runs Metronome {release}, which this release cannot work with: upgrade it to 0.6.0 first")
+    }
+
+    pub(crate) fn leave(&mut self, ends_at: Duration) {
+        self.ends_at = Some(ends_at);
+    }
+
+    pub(crate) fn ends_at(&self) -> Option<Duration> {
+        self.ends_at
+    }
+
+    /// Whether this node has refused the cluster, and neither sends nor handles messages any more.
+    pub(crate) fn is_leaving(&self) -> bool {
+        self.ends_at.is_some()
     }
 
     fn release_of(&self, id: u32) -> Option<&str> {
@@ -139,52 +163,7 @@ impl Members {
 
     /// The newest format that a member is known to speak.
     fn newest_of(&self, id: u32) -> u32 {
-        let known = self.known.get(&id).filter(|known| known.is_current);
-        if id == self.me { self.formats.newest } else { known.map_or(1, |known| known.introduction.newest) }
-    }
-
-    /// Whether all members of the group are known to [read bulk](Introduction::reads_bulk).
-    pub(crate) fn read_bulk(&self, group: &[u32]) -> bool {
-        group.iter().all(|id| self.known.get(id).is_some_and(|known| known.is_current && known.introduction.reads_bulk))
-    }
-
-    /// Whether all members of the group are known to support concurrent transitions.
-    pub(crate) fn support_concurrent_transitions(&self, group: &[u32]) -> bool {
-        let supports = |known: &Known| known.is_current && known.introduction.concurrent_transitions;
-        group.iter().all(|id| self.known.get(id).is_some_and(supports))
-    }
-
-    pub(crate) fn first_release(&self) -> &BTreeSet<u32> {
-        &self.first_release
-    }
-
-    /// Recognises a member of the first release by its part in a join. Returns whether that is news.
-    pub(crate) fn note_join(&mut self, from: u32, message: &controller::Message) -> bool {
-        join_feature_set(message).is_some_and(|it| it.format() == 1) && self.first_release.insert(from)
-    }
-
-    /// Another member has recognised these.
-    pub(crate) fn note_first_release(&mut self, ids: BTreeSet<u32>) {
-        self.first_release.extend(ids);
-    }
-
-    /// A member that has not `stayed` in the group may come back with another release.
-    pub(crate) fn forget_first_release(&mut self, stayed: &BTreeSet<u32>) {
-        self.first_release.retain(|id| stayed.contains(id));
-    }
-
-    /// Whether a member keeps an ownership record; `None` until its release is known.
-    pub(crate) fn has_ownership_record(&self, id: u32) -> Option<bool> {
-        let introduced = self.known.get(&id).filter(|known| known.is_current).map(|known| known.introduction.ownership);
-        introduced.or(self.first_release.contains(&id).then_some(false))
-    }
-
-    /// The same for [`Introduction::inventory`].
-    pub(crate) fn has_inventory(&self, id: u32) -> Option<bool> {
-        if !self.supports_negotiation() || self.first_release.contains(&id) {
-            return Some(false);
-        }
-        self.known.get(&id).filter(|known| known.is_current).map(|known| known.introduction.inventory)
+        if id == self.me { self.formats.newest } else { self.current(id).map_or(1, |introduction| introduction.newest) }
     }
 
     /// The newest format that all members of the group speak.
@@ -198,23 +177,6 @@ impl Members {
         group.iter().map(|&id| self.newest_of(id)).fold(self.formats.confirmed, u32::min)
     }
 
-    /// Whether to act on a message. A member that does not speak the confirmed format can still ask to join, so that it
-    /// can be refused, but its operation, shutdown and fencing requests are ignored.
-    pub(crate) fn accepts(&self, from: u32, stamp: Stamp, envelope: &Envelope) -> bool {
-        use controller::Message::{DoShutdown, Invoke};
-        let orders = matches!(envelope, Envelope::Fencer(..) | Envelope::Controller(_, Invoke { .. } | DoShutdown));
-        // The incarnation must match: an introduction from before a restart says nothing about the release that runs
-        // now.
-        !orders || !self.supports_negotiation() || self.confirmed() == 1 || self.knows(from, stamp.incarnation)
-    }
-
-    /// Why the sender of a join message cannot be a member, once for each of its incarnations.
-    pub(crate) fn report_mismatch(&mut self, from: u32, stamp: Stamp, envelope: &Envelope) -> Option<String> {
-        let Envelope::Controller(_, message) = envelope else { return None };
-        let mismatch = self.formats.misfit(join_feature_set(message).filter(|_| self.supports_negotiation())?)?;
-        self.is_first_refusal(from, stamp.incarnation).then(|| mismatch.to_string())
-    }
-
     /// The line to log about an unreadable message, once for each sender and kind.
     pub(crate) fn report_unreadable(&mut self, from: u32, name: &str, unread: &Unread) -> Option<String> {
         self.is_first_unreadable(from, unread).then(|| {
@@ -226,7 +188,7 @@ impl Members {
     /// The member `by` says that the cluster was confirmed for a format.
     pub(crate) fn learn_format(&mut self, format: u32, by: &str, pacemaker_runs: bool) -> Option<NewFormat> {
         // The confirmed format only grows. A node that missed the confirmation still announces the old one.
-        if format <= self.confirmed() || !self.supports_negotiation() {
+        if format <= self.confirmed() {
             return None;
         }
         let newest = self.formats.newest;
@@ -257,25 +219,21 @@ impl Members {
         self.formats.newest > 1 && logged.len() < MAX_KINDS && logged.insert(unread.clone())
     }
 
-    /// Whether this is the first refusal of this incarnation, which is logged.
-    fn is_first_refusal(&mut self, from: u32, incarnation: u32) -> bool {
-        self.refused.retain(|&(id, before)| id != from || before == incarnation);
-        self.refused.insert((from, incarnation))
-    }
-
     pub(crate) fn status(&self, names: &BTreeMap<u32, String>, group: &[u32], quorate: bool) -> Status {
         let release = |(&id, name): (&u32, &String)| {
             let present = group.contains(&id);
             let known =
                 self.known.get(&id).filter(|known| known.is_current || !present).map(|known| &known.introduction);
-            let own = self.introduction(0).filter(|_| id == self.me);
+            let own = (id == self.me).then(|| self.introduction(0));
             let known = own.as_ref().or(known);
+            // An upgrade has to wait for an unsupported member, whichever formats it speaks.
+            let supported = known.filter(|known| known.is_supported());
             Release {
                 id,
                 name: name.clone(),
                 present,
                 release: known.map(|known| known.release.clone()),
-                formats: known.map_or(1..=1, |known| known.oldest..=known.newest),
+                formats: supported.map_or(1..=1, |known| known.oldest..=known.newest),
                 features: known.map_or_else(Vec::new, |known| known.features.clone()),
             }
         };
@@ -287,9 +245,4 @@ impl Members {
             nodes: names.iter().map(release).collect(),
         }
     }
-}
-
-fn join_feature_set(message: &controller::Message) -> Option<&FeatureSet> {
-    use controller::Message::{JoinOffer, JoinRequest};
-    if let JoinOffer { feature_set, .. } | JoinRequest { feature_set, .. } = message { Some(feature_set) } else { None }
 }

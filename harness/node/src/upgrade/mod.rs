@@ -11,6 +11,9 @@
 //! 3. From then on members use the newer format, keep its number on their disks, and the old release can no longer take
 //!    part.
 //!
+//! The oldest release that this one works with is 0.6.0. A node that meets an older one names it in its log. If that
+//! member may be running the cluster, the node ends and stays down. Otherwise it makes that member do so.
+//!
 //! ```
 //! # use harness_node::{Node, NodeConfig, Stored};
 //! # use std::time::Duration;

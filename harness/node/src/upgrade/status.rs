@@ -15,8 +15,7 @@ pub struct Release {
     pub name: String,
     /// Whether the node is in the group of the member that was asked.
     pub present: bool,
-    /// The node's release; for a node that is away, the last one known. `None`: it has never introduced itself, as
-    /// Metronome 0.1.0 does not.
+    /// The node's release; for a node that is away, the last one known. `None`: it has not introduced itself.
     pub release: Option<String>,
     /// Message formats that it speaks; 0 alone if it runs Pacemaker.
     pub formats: RangeInclusive<u32>,
@@ -153,7 +152,7 @@ impl fmt::Display for Release {
         match &self.release {
             _ if self.is_pacemaker() => write!(f, "{}: Pacemaker", self.name),
             None if !self.present => write!(f, "{}: away", self.name),
-            None => write!(f, "{}: release 0.1.0, message format 1", self.name),
+            None => write!(f, "{}: release not known yet", self.name),
             Some(release) if oldest == newest => {
                 write!(f, "{}: release {release}, message format {newest}{away}", self.name)
             }

@@ -1,5 +1,4 @@
-use crate::wire::{Envelope, Introduction, Message, Stamp, Unread};
-use policy_core::coordinator::controller;
+use crate::wire::{Introduction, Message, Unread};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -40,10 +39,6 @@ fn introduction(newest: u32, confirmed: u32) -> Introduction {
         ownership: true,
         inventory: true,
     }
-}
-
-fn stamp(incarnation: u32) -> Option<Stamp> {
-    Some(Stamp { incarnation, count: 0, safe: false })
 }
 
 #[test]
@@ -91,13 +86,13 @@ fn unreadable_messages_are_logged_once_per_sender_and_kind() {
     for (from, unread) in
         [(2, kind("lease")), (2, kind("lease")), (3, kind("lease")), (2, Err(Unread::Cut("cib".into())))]
     {
-        node.services.read(Duration::ZERO, from, stamp(1), unread);
+        node.services.read(Duration::ZERO, from, unread);
     }
     let told = warnings(&mut node);
     assert_eq!(told.len(), 3, "{told:?}");
     assert_eq!(told[0], "n2 sent a message of the kind 'lease', which this release does not know. It was ignored");
     for number in 0..1000 {
-        node.services.read(Duration::ZERO, 2, stamp(1), kind(&number.to_string()));
+        node.services.read(Duration::ZERO, 2, kind(&number.to_string()));
     }
     assert!(warnings(&mut node).len() < 20);
 }
@@ -105,7 +100,7 @@ fn unreadable_messages_are_logged_once_per_sender_and_kind() {
 #[test]
 fn a_confirmation_is_kept_on_disk_and_known_after_a_start() {
     let mut node = node(config());
-    node.services.read(Duration::ZERO, 2, stamp(1), Ok(Message::Introduction(introduction(2, 2))));
+    node.services.read(Duration::ZERO, 2, Ok(Message::Introduction(introduction(2, 2))));
     let mut files = BTreeMap::new();
     while let Some(output) = node.poll_output() {
         match output {
@@ -130,7 +125,7 @@ fn a_confirmation_is_kept_on_disk_and_known_after_a_start() {
 #[test]
 fn a_node_that_is_too_old_says_so_and_ends() {
     let mut node = node(config());
-    node.services.read(Duration::ZERO, 2, stamp(1), Ok(Message::Introduction(introduction(3, 3))));
+    node.services.read(Duration::ZERO, 2, Ok(Message::Introduction(introduction(3, 3))));
     node.pump(Duration::ZERO);
     let outputs: Vec<Output> = std::iter::from_fn(|| node.poll_output()).collect();
     assert!(outputs.iter().any(|o| matches!(o, Output::Exit { code: 100 })));
@@ -138,18 +133,18 @@ fn a_node_that_is_too_old_says_so_and_ends() {
     assert!(outputs.iter().any(told), "{outputs:?}");
 }
 
-/// Orders of a member that does not know the confirmed format are ignored until it introduces itself again after its
-/// start.
 #[test]
-fn orders_count_from_those_who_know_the_confirmed_format() {
-    use controller::{Message::DoShutdown, Receiver};
-    let order = Envelope::Controller(Receiver::Node(1), DoShutdown);
-    let accepts = |members: &Members, incarnation| members.accepts(2, stamp(incarnation).unwrap(), &order);
+fn an_upgrade_waits_for_an_unsupported_member_and_names_its_release() {
     let mut members = Members::new(1, "9.9", &[], &(1..=2), 1);
-    assert!(accepts(&members, 1), "not confirmed");
-    std::assert_matches!(members.learn_format(2, "n3", false), Some(NewFormat::Adopted(_)));
-    assert!(!accepts(&members, 1));
-    members.introduced(2, introduction(2, 1));
-    assert!(accepts(&members, 1));
-    assert!(!accepts(&members, 2), "it has started again");
+    members.introduced(2, Introduction { release: "0.5.0".into(), inventory: false, ..introduction(2, 1) });
+    members.introduced(3, Introduction { release: "0.6.0".into(), ..introduction(2, 1) });
+    assert_eq!(
+        [2, 3].map(|id| (members.is_unsupported(id), members.is_introduced(id))),
+        [(true, false), (false, true)]
+    );
+    assert_eq!(members.status(&config().names(), &[1, 2, 3], true).waits(&[]), [Waits::Upgrade { node: "n2".into() }]);
+    let text = "n2 runs Metronome 0.5.0, which this release cannot work with: upgrade it to 0.6.0 first";
+    assert_eq!(members.describe_unsupported(2, "n2"), text);
+    members.joined(&[2]);
+    assert!(!members.is_unsupported(2), "it may have come back with another release");
 }

@@ -97,11 +97,8 @@ pub(crate) enum Output {
     Send(wire::watchdogs::Message),
     /// The promises have changed. Call [`Watchdog::handle_stored`] when they are durable.
     Store(Promises),
-    /// Copy a promise to the CIB; if `durable`, as safely as a change of a client.
-    Write {
-        write: CibWrite,
-        durable: bool,
-    },
+    /// Copy a promise to the CIB.
+    Write(CibWrite),
     /// Why no watchdog counts as fencing, if that is so.
     Ineffective(Option<String>),
     /// The absent nodes that can have quorum alone. The withdrawal of a ticket has to reach them, too ([CB-14.11]).
@@ -200,9 +197,11 @@ impl Watchdog {
         self.departures.waiting = members;
     }
 
-    /// Call this when a member's release has become known.
-    pub(crate) fn note_older_releases(&mut self, cx: &Context<'_>) {
-        cx.older_members().into_iter().for_each(|id| self.promises.note_older_release(id));
+    /// Members that speak Pacemaker's protocol declare nothing, so their earlier declarations no longer count.
+    pub(crate) fn note_pacemaker_peers(&mut self, cx: &Context<'_>) {
+        for &id in cx.group().iter().filter(|&&id| cx.is_beside_pacemaker() && id != cx.config.id) {
+            self.promises.note_pacemaker(id);
+        }
     }
 
     /// Whether the others may count this machine as reset when it is lost.

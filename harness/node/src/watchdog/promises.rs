@@ -194,7 +194,7 @@ impl Watchdog {
     }
 
     fn send(&mut self, cx: &Context<'_>, content: Content) {
-        if cx.releases.supports_negotiation() && !cx.is_beside_pacemaker() {
+        if !cx.is_beside_pacemaker() {
             self.outbox.push(Output::Send(Message(content)));
         }
     }
@@ -237,7 +237,7 @@ impl Watchdog {
             ));
         }
         if self.promises.are_in_use() && !cx.group().is_empty() {
-            let answers = |&id: &NodeId| id != cx.config.id && cx.has_inventory(id) == Some(true);
+            let answers = |&id: &NodeId| id != cx.config.id && cx.speaks_own_protocol(id);
             self.departures.awaited = cx.group().iter().copied().filter(answers).collect();
             self.send(cx, Content::Leaving);
         }

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use totem_core::config::{Overlap, Voting};
 
-/// The node attribute with a copy of a node's promise, in seconds. Release 0.5.0 and older ones have no other.
+/// The node attribute with a copy of a node's promise, in seconds. A stored CIB may have the only one.
 const PROMISE: &str = "watchdog";
 
 /// Its value while the promise is withdrawn.
@@ -201,7 +201,7 @@ impl Watchdog {
         }
     }
 
-    /// At the start: an older release may have promised for this node.
+    /// At the start: the stored CIB may have the only copy of this node's promise.
     pub(crate) fn assume_stored_promise(&mut self, cx: &Context<'_>) {
         let is_unknown = matches!(self.promises.promise_of(cx.config.id), None | Some(Promise::InCib));
         if is_unknown && promise_in_cib(cx, &cx.config.name).is_some() {
@@ -220,13 +220,11 @@ impl Watchdog {
         let (_, epoch, _) = cx.cib_version();
         if promise_in_cib(cx, &cx.config.name) == promise {
             self.promise = None;
-            cx.older_members().into_iter().for_each(|id| self.promises.note_holder(id));
         } else if self.promise != Some((epoch, promise.clone())) {
             let (id, name) = (cx.config.id.to_string(), cx.config.name.clone());
             let write = node_attribute(&id, &name, false, PROMISE, promise.as_deref());
             self.promise = Some((epoch, promise));
-            // Older releases know only this copy, so for them it has to be as durable as a change of a client.
-            self.outbox.push(Output::Write { write, durable: !cx.older_members().is_empty() });
+            self.outbox.push(Output::Write(write));
         }
     }
 
@@ -255,7 +253,7 @@ impl Watchdog {
                 if written != Some(epoch) {
                     let seconds = seconds.to_string();
                     let write = node_attribute(&id.to_string(), &name, false, PROMISE, Some(&seconds));
-                    self.outbox.push(Output::Write { write, durable: false });
+                    self.outbox.push(Output::Write(write));
                 }
             }
         }

@@ -7,20 +7,20 @@
 //! | 1 | commit 4bdb6c3 | a [`Stamp`] and an [`Envelope`] in postcard; `wire/format-1.txt` pins every kind |
 //! | 2 | commit fb5cf2f | a [`Stamp`], the number 4, and a [`Frame`]: format, kind by its name, length, body |
 //!
-//! A node that speaks format 1 ignores what it cannot read, and it knows no envelope with the number 4. So everything
-//! new begins with that number. A node sends format 2 when the cluster was confirmed for it
-//! ([`upgrade`](crate::upgrade)) and every member of the group speaks it. Elections and joins stay in format 1 forever,
-//! so that a node that is refused can read the refusal.
+//! No envelope has the number 4, and all other kinds begin with it. A new cluster sends its envelopes in format 1. A
+//! node sends them in format 2 when the cluster was confirmed for it ([`upgrade`](crate::upgrade)) and every member of
+//! the group speaks it. Elections and joins stay in format 1 forever, so that a node that is refused can read the
+//! refusal.
 //!
-//! In a large group whose members all say in their [`Introduction`] that they read it, a long message of either format
+//! In a large group whose members have all sent their [`Introduction`], a long message of either format
 //! travels inside one of the kind `packed`.
 //!
 //! # Rules
 //!
 //! **A new kind of message** gets a `#[non_exhaustive]` type of its own, like [`Introduction`] and [`Confirmation`],
 //! because the enums of the core crates are closed. It also gets a variant of [`Message`], and a name in
-//! [`Message::decode`] that no other kind ever had. It may be sent at once: older members ignore it, and those newer
-//! than 4bdb6c3 log one line about it. If they must not miss it, its sender first asks
+//! [`Message::decode`] that no other kind ever had. It may be sent at once: older members ignore it, and log one
+//! line about it. If they must not miss it, its sender first asks
 //! [`Status::lacks`](crate::upgrade::Status::lacks), and reports the answer.
 //!
 //! **To change a kind**, append a new field to its body. It is read as an `Option`, because older senders leave it out
@@ -65,7 +65,7 @@ const INVOKE: u32 = 11;
 /// One message of the cluster's group.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Message {
-    /// A message that Metronome 0.1.0 knows, too.
+    /// A message of one of the cores. Format 1 has only these.
     First(Envelope),
     /// Who the sender is.
     Introduction(Introduction),
@@ -231,7 +231,7 @@ impl Message {
     fn decode_layer(bytes: &[u8], newest: u32, layer: Layer) -> (Option<Stamp>, Result<Message, Unread>) {
         let Ok((stamp, rest)) = postcard::take_from_bytes::<Stamp>(bytes) else { return (None, Err(Unread::Format)) };
         let message = match postcard::take_from_bytes::<u32>(rest) {
-            Ok((FRAMED, frame)) if newest > 1 => Self::decode_frame(frame, newest, layer),
+            Ok((FRAMED, frame)) => Self::decode_frame(frame, newest, layer),
             Ok((kind, _)) if (kind as usize) < FIRST_KINDS.len() => {
                 let cut = |_| Unread::Cut(FIRST_KINDS[kind as usize].to_owned());
                 postcard::from_bytes(rest).map(Message::First).map_err(cut)
@@ -309,7 +309,7 @@ impl Message {
 }
 
 impl Envelope {
-    /// Whether it is part of an election or a join, which a node that speaks only format 1 has to understand, too.
+    /// Whether it is part of an election or a join, which is always sent in format 1.
     fn is_election_or_join(&self) -> bool {
         use controller::Message::{
             Hello, JoinAnnounce, JoinConfirm, JoinOffer, JoinRequest, JoinResult, NoVote, Noop, Vote,

@@ -14,7 +14,7 @@ pub struct Message(pub(crate) Content);
 pub(crate) enum Content {
     Record(harness_ownership::Message),
     Refused(Box<Dispute>),
-    /// These members run Metronome 0.1.0. It sends no introduction, so a newcomer would wait for one forever.
+    /// Release 0.6.0 names the members that send no introduction. This release ignores it.
     WithoutIntroduction(BTreeSet<NodeId>),
 }
 

@@ -36,6 +36,13 @@ pub struct Introduction {
     pub(crate) inventory: bool,
 }
 
+impl Introduction {
+    /// Whether the sender runs release 0.6.0 or a later one. Those send all four flags, and 0.6.0 waits for each.
+    pub(crate) fn is_supported(&self) -> bool {
+        self.inventory
+    }
+}
+
 /// An administrator has confirmed the upgrade: the cluster gives up older formats.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]

@@ -72,9 +72,8 @@ fn only_operations_of_other_nodes_are_left_unread() {
     assert!(orders >= 2);
 }
 
-/// Reads as commit 4bdb6c3 does: new kinds must fail there, and nothing else.
 #[test]
-fn the_first_release_ignores_new_kinds() {
+fn only_elections_and_joins_stay_in_format_1() {
     let reads = |bytes: &[u8]| postcard::from_bytes::<(Stamp, Envelope)>(bytes).is_ok();
     for (kind, envelope) in samples() {
         let joins = envelope.is_election_or_join();
@@ -106,8 +105,6 @@ fn what_is_not_understood_has_a_name() {
     assert_eq!(unread(&newer), Unread::Kind("cib in format 3".into()));
     assert_eq!(unread(&encoded(&(STAMP, 5u32, "whatever"))), Unread::Format);
     assert_eq!(unread(b""), Unread::Format);
-    let framed_now = framed(STAMP, "cib", &7);
-    assert_eq!(Message::decode(&framed_now, 1).1, Err(Unread::Format), "as the first release");
     let endless = "\u{7}".repeat(100_000);
     std::assert_matches!(unread(&framed(STAMP, &endless, &7)), Unread::Kind(name) if name.len() <= MAX_NAME_LEN);
 }

@@ -43,7 +43,7 @@ impl Builder {
     }
 
     fn has_pacemaker_nodes(&self) -> bool {
-        self.script.formats.iter().any(|&(_, newest)| newest == pacemaker::FORMAT)
+        !self.script.pacemakers.is_empty()
     }
 
     fn validate(&self) -> Result<(Document, Names), BuildError> {
@@ -79,8 +79,8 @@ impl Builder {
         if let Some(version) = own(&self.feature_sets) {
             config.feature_set = version.parse().expect("infallible");
         }
-        if let Some((_, newest)) = self.script.formats.iter().find(|(n, _)| n == name) {
-            upgrades::install(&mut config, *newest);
+        if self.script.pacemakers.contains(name) {
+            upgrades::install(&mut config, upgrades::Software::Pacemaker);
         }
         let is_configured = pacemaker::is_installed(&config) || !self.has_pacemaker_nodes();
         config.initial_cib = own(&self.stored).or_else(|| is_configured.then(|| cib.write()));
@@ -106,6 +106,8 @@ impl Builder {
             last_copy: None,
             waiting: Default::default(),
             tampering: bug.filter(|_| !disk_lies).map(|bug| Tampering::new(bug, at as u32 + 1, nodes)),
+            #[cfg(test)]
+            disguises: Default::default(),
             clock: Clock::drifting(drift),
             calendar_off: 0,
             processes: self.script.supervision.processes(&nodes[at]),

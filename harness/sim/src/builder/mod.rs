@@ -10,7 +10,6 @@ use crate::application::programs;
 use crate::application::replicated::{Command, StateMaker};
 use crate::runner::rules::{Rule, Verdict, World};
 use crate::scenario::{At, Event, NetworkSetting, Remote, Script, Step};
-use crate::world::pacemaker;
 use crate::{Bug, Faults, Ordinary};
 use agents::native::{Agent, FenceAgent};
 use bytes::Bytes;
@@ -353,18 +352,12 @@ impl Builder {
         self
     }
 
-    /// Sets the newest message format that one node speaks at first; 1 is that of Metronome 0.1.0.
-    #[must_use]
-    pub fn format(mut self, node: &str, newest: u32) -> Self {
-        self.script.formats.push((node.to_owned(), newest));
-        self
-    }
-
     /// Lets a node begin as one of Pacemaker 2.1.5. Only these nodes then have the configuration at first; the others
     /// join them with empty disks.
     #[must_use]
-    pub fn pacemaker(self, node: &str) -> Self {
-        self.format(node, pacemaker::FORMAT)
+    pub fn pacemaker(mut self, node: &str) -> Self {
+        self.script.pacemakers.push(node.to_owned());
+        self
     }
 
     /// Adds a step at a time, such as an upgrade or a gray failure.
@@ -485,9 +478,9 @@ impl Builder {
     pub(crate) fn has_only_programs(&self) -> bool {
         #[cfg(feature = "programs")]
         if !self.programs.all.is_empty() {
-            let Script { scenario, votes, formats, steps, spared, .. } = &self.script;
+            let Script { scenario, votes, pacemakers, steps, spared, .. } = &self.script;
             let crate::scenario::Scenario { totem, quorum, configuration, remotes, events, .. } = scenario;
-            let of_ring = totem.len() + quorum.len() + votes.len() + formats.len() + steps.len();
+            let of_ring = totem.len() + quorum.len() + votes.len() + pacemakers.len() + steps.len();
             let of_services =
                 configuration.len() + self.stored.len() + self.own.len() + remotes.len() + self.states.len();
             let of_checkers = self.gray_failures.is_some()

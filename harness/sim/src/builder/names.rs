@@ -35,8 +35,7 @@ impl Builder {
             known.learn(&stored);
         }
         let named = script.votes.iter().map(|(node, _)| node).chain(self.stored.iter().map(|(node, _)| node));
-        let releases =
-            self.feature_sets.iter().map(|(node, _)| node).chain(script.formats.iter().map(|(node, _)| node));
+        let releases = self.feature_sets.iter().map(|(node, _)| node).chain(&script.pacemakers);
         let users = self.commands.iter().map(|command| &command.node);
         let users = users.chain(script.spared.iter().flat_map(|spared| &spared.what));
         let named = named.chain(&script.nat);
@@ -159,7 +158,7 @@ impl Names {
     /// It refers to a node that does not exist.
     pub(crate) fn step(&self, step: &Step) -> Result<(), BuildError> {
         match step {
-            Step::Upgrade(node) | Step::Downgrade(node) | Step::Remove(node) | Step::Add(node) => self.node(node),
+            Step::Upgrade(node) | Step::Remove(node) | Step::Add(node) => self.node(node),
             Step::Pacemaker(node) | Step::Unreachable(node) | Step::Revert(node, _) => self.node(node),
             Step::Mark => Ok(()),
             Step::Relocate(id, node) | Step::Uninstall(id, node) => self.resource(id).and_then(|()| self.node(node)),

@@ -1,5 +1,6 @@
 //! The ownership record in a simulation: reports what it refuses, and gives it wrong plans to refuse.
 
+use crate::world::pacemaker;
 use crate::{Bug, NodeIx, Simulation};
 use agents::model::Role;
 use cib_core::xml::{Document, XmlNode};
@@ -48,13 +49,13 @@ impl Simulation {
 
     /// Makes some active resources look stopped to a scheduler run, and some lost nodes cleanly shut down.
     pub(crate) fn falsify_status(&mut self, work: &mut Work) {
-        // Beside an older release the record is off, and it knows nothing of a node that was lost with one.
+        // Beside Pacemaker the record is off, and it knows nothing of a node that was lost while it ran Pacemaker.
         for host in self.hosts.iter_mut().filter(|host| host.had_no_record && !host.installing) {
             let status = host.node().map(Node::status);
             host.had_no_record = !status
                 .is_some_and(|it| it.quorate && matches!(it.controller.state, State::NotDc | State::PolicyEngine));
         }
-        let has_record = || self.hosts.iter().all(|host| *host.config.formats.end() > 1 && !host.had_no_record);
+        let has_record = || self.hosts.iter().all(|host| !pacemaker::is_installed(&host.config) && !host.had_no_record);
         if !(self.is_status_falsified() && FALSIFIED.contains(&self.now) && has_record() && self.rng.random_ratio(1, 3))
         {
             return;

@@ -138,8 +138,8 @@ impl Simulation {
         let command = match &request {
             Request::Crm(line) => Command::parse(line),
             Request::Cib { request, .. } => {
-                // A pushed copy must not grant anything, except on a release that does not screen it.
-                // The old release runs until its shutdown is complete.
+                // A pushed copy must not grant anything, except on Pacemaker, which does not screen it.
+                // The old software runs until its shutdown is complete.
                 let screens = hosts[at].node().is_none_or(|node| node.upgrade().newest > 1);
                 let is_screened = request.operation == Operation::Replace && screens;
                 tickets.untracked |=

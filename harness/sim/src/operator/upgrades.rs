@@ -11,11 +11,19 @@ use std::time::Duration;
 /// How long it takes to install a release on a node that has stopped.
 const INSTALL: Duration = Duration::from_secs(5);
 
-/// Gives a node a release whose newest message format is `newest`.
-pub(crate) fn install(config: &mut NodeConfig, newest: u32) {
-    let this = NodeConfig::of(config.totem.clone(), &config.name, config.epoch);
+/// What a node runs.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Software {
+    Metronome,
+    Pacemaker,
+}
+
+pub(crate) fn install(config: &mut NodeConfig, software: Software) {
     let was_pacemaker = pacemaker::is_installed(config);
-    config.formats = newest.min(*this.formats.start())..=newest.min(*this.formats.end());
+    config.formats = match software {
+        Software::Metronome => NodeConfig::of(config.totem.clone(), &config.name, config.epoch).formats,
+        Software::Pacemaker => pacemaker::FORMAT..=pacemaker::FORMAT,
+    };
     if pacemaker::is_installed(config) != was_pacemaker {
         config.initial_cib = None;
     }
@@ -29,8 +37,7 @@ impl Simulation {
     }
 
     pub(crate) fn confirm_upgrade(&mut self, without: &[String], text: &str) {
-        // Metronome 0.1.0 does not know how to confirm.
-        let knows = |at: &NodeIx| *self.hosts[*at].config.formats.end() > 1;
+        let knows = |at: &NodeIx| !pacemaker::is_installed(&self.hosts[*at].config);
         let up = (0..self.hosts.len()).filter(|&at| self.hosts[at].paused.is_none() && self.hosts[at].node.is_some());
         let Some(at) = self.anyone().into_iter().chain(up).find(knows) else {
             return self.note(None, Kind::Fault, format!("{text}: no running node supports it"));
@@ -45,10 +52,10 @@ impl Simulation {
         self.note(Some(at), Kind::Fault, format!("{text}: {answer}"));
     }
 
-    /// Stops a node if it runs. It starts again when the other release is installed.
-    pub(crate) fn reinstall(&mut self, at: NodeIx, newest: u32) {
-        self.hosts[at].had_no_record |= *self.hosts[at].config.formats.end() <= 1;
-        install(&mut self.hosts[at].config, newest);
+    /// Stops a node if it runs. It starts again when the software is installed.
+    pub(crate) fn reinstall(&mut self, at: NodeIx, software: Software) {
+        self.hosts[at].had_no_record |= pacemaker::is_installed(&self.hosts[at].config);
+        install(&mut self.hosts[at].config, software);
         if self.hosts[at].node.is_some() {
             self.hosts[at].installing = true;
             self.reach(at, Input::Shutdown);

@@ -78,7 +78,7 @@ enum Bug {
     VolatileUndoRecord,
     /// The tool does not learn of links that are down.
     IgnoreLinks,
-    /// The tool does not learn that a node has lost the change, as with release 0.3.0.
+    /// The tool does not learn that a node has lost the change.
     IgnoreRestarts,
     /// The tool does not learn of errors at the commit.
     IgnoreCommitErrors,

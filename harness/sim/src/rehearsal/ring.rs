@@ -105,7 +105,7 @@ impl Ring {
     /// A script with these members, and this ring between them.
     pub(super) fn script(&self, members: &[Member]) -> Script {
         let votes = members.iter().filter_map(|member| Some((member.name.clone(), member.votes?))).collect();
-        // The cluster may run Pacemaker or an older release, which have no ownership record.
+        // The cluster may run Pacemaker, which has no ownership record.
         let mut script = Script { votes, without_record: true, ..Script::default() };
         let scenario = &mut script.scenario;
         scenario.nodes = members.iter().map(|member| member.name.clone()).collect();

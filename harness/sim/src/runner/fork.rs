@@ -100,6 +100,8 @@ impl Host {
             last_copy: self.last_copy.clone(),
             waiting: self.waiting.clone(),
             tampering: self.tampering.clone(),
+            #[cfg(test)]
+            disguises: self.disguises.clone(),
             processes: self.processes.clone(),
             own: Default::default(),
             copies: Default::default(),

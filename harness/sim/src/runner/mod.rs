@@ -497,7 +497,7 @@ mod tests {
         assert_eq!(text, "wbe stopped: no resource is called 'wbe'; the nearest is 'web'");
         let text = refuses(&|s| s.order_event(Event::Crash("n11".to_owned())));
         assert_eq!(text, "crash n11: no node is called 'n11'; the nearest is 'n1'");
-        let text = refuses(&|s| s.order_step(Step::Downgrade("n11".to_owned())));
+        let text = refuses(&|s| s.order_step(Step::Upgrade("n11".to_owned())));
         assert!(text.contains("no node is called 'n11'"), "{text}");
         let mut simulation = cluster(1).build().unwrap();
         simulation.order_event(Event::Crm("configure primitive late ocf:heartbeat:Dummy".to_owned()));

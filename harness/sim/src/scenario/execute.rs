@@ -1,9 +1,9 @@
 //! Executes the events and steps of a scenario.
 
 use super::{Action, AgentFault, Between, Event, Step, Stretch, describe};
+use crate::operator::upgrades::Software;
 use crate::world::driver::Input;
 use crate::world::host::Power;
-use crate::world::pacemaker;
 use crate::{BuildError, Kind, Network, NodeIx, SimEvent, Simulation};
 use agents::model::{Cue, Fault};
 use harness_node::Request;
@@ -60,9 +60,8 @@ impl Simulation {
     fn execute_step(&mut self, step: Step) {
         let text = step.to_string();
         match step {
-            Step::Upgrade(name) => self.on_node(&name, &text, |s, at| s.reinstall(at, u32::MAX)),
-            Step::Downgrade(name) => self.on_node(&name, &text, |s, at| s.reinstall(at, 1)),
-            Step::Pacemaker(name) => self.on_node(&name, &text, |s, at| s.reinstall(at, pacemaker::FORMAT)),
+            Step::Upgrade(name) => self.on_node(&name, &text, |s, at| s.reinstall(at, Software::Metronome)),
+            Step::Pacemaker(name) => self.on_node(&name, &text, |s, at| s.reinstall(at, Software::Pacemaker)),
             Step::Confirm(without) => self.confirm_upgrade(&without, &text),
             Step::Unreachable(name) => self.on_node(&name, &text, Self::unreachable),
             Step::Arbiter(fault) => self.arbiter_fault(&fault),

@@ -31,7 +31,6 @@
 //! | `link L KEY VALUE` | of that link's `interface` section (`link 1 knet_link_priority 2`) |
 //! | `network SETTING [on link L]` | from the start: `loss P%`, `delay D..D`, `duplicate P%` or `spikes P% D` |
 //! | `pacemaker NODE...` | these begin as Pacemaker 2.1.5, with the configuration; the others join with empty disks |
-//! | `format N NODE...` | these nodes begin with an older release, which speaks message format N at most |
 //! | `guardian NODE...`, `watchdog D NODE...` | see [`Supervision`], and [`ProcessFault`] for their faults |
 //! | `configure {` ... `}` | `crm` configuration text or a CIB as XML, loaded before the nodes start |
 //! | `agents ideal` | agents work whatever their parameters are, as in a [rehearsal](crate::rehearsal) |
@@ -47,7 +46,7 @@
 //! | `mutation NAME` | injects a [`Bug`], to test the checkers |
 //! | `until T` | end of the run; without it, 10 s after the last event or expectation |
 //! | `at T EVENT` | see [`Event`] |
-//! | `at T STEP` | a node gets another release, or has a gray failure; see [`Step`] |
+//! | `at T STEP` | a node gets other software, or has a gray failure; see [`Step`] |
 //! | `at T [on NODE] COMMAND` | `crm` or [another tool](crate::tools::NAMES); the timeline has its output and status |
 //! | `spared NODE... from T` | nothing happens to these nodes: they must keep their ring and their services |
 //! | `by T format N confirmed` | all nodes that are up know that the cluster was confirmed for this message format |
@@ -90,8 +89,8 @@ use std::time::Duration;
 pub struct Script {
     /// Nodes, configuration, events and expectations.
     pub scenario: Scenario,
-    /// Nodes that begin with an older release, each with the newest message format of that release; 0 for Pacemaker.
-    pub formats: Vec<(String, u32)>,
+    /// Nodes that begin as Pacemaker's.
+    pub pacemakers: Vec<String>,
     /// The bug that the statement `mutation` injects.
     pub bug: Option<Bug>,
     /// Upgrades, gray failures and other steps.

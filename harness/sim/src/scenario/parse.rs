@@ -6,10 +6,9 @@ use super::words::Words;
 use super::{Action, At, Condition, Invariant, NetworkSetting, Recovery, Remote, Scenario, ScenarioError, Script};
 use crate::Bug;
 use crate::world::network::MAX_LINKS;
-use crate::world::pacemaker;
 
 const STATEMENTS: &str = "'title', 'seed', 'nodes', 'remote', 'guest', 'links', 'link', 'totem', 'quorum', 'votes', \
-    'nat', 'sequence', 'network', 'format', 'pacemaker', 'guardian', 'watchdog', 'configure', 'settles', 'mutation', \
+    'nat', 'sequence', 'network', 'pacemaker', 'guardian', 'watchdog', 'configure', 'settles', 'mutation', \
     'agents', 'duration', 'until', 'at', 'by', 'reaches', 'during', 'always' or 'never'";
 
 pub(super) type Lines<'l> = dyn Iterator<Item = (usize, &'l str)> + 'l;
@@ -98,11 +97,8 @@ impl Script {
             "votes" => self.votes.push((node(s, words)?, words.number("a number of votes")?)),
             "nat" => self.nat.extend(nodes(s, words)?),
             "sequence" => self.sequence = words.number("a number up to 4294967295")?,
-            "format" => {
-                let format = words.number_up_to(u8::MAX, "a message format, such as 1")?;
-                self.formats.extend(nodes(s, words)?.into_iter().map(|name| (name, format.into())));
-            }
-            "pacemaker" => self.formats.extend(nodes(s, words)?.into_iter().map(|name| (name, pacemaker::FORMAT))),
+            "format" => return Err(words.unsupported("'ownership off', or 'pacemaker NODE...'")),
+            "pacemaker" => self.pacemakers.extend(nodes(s, words)?),
             "guardian" => self.supervision.supervisors.extend(nodes(s, words)?),
             "watchdog" => {
                 let timeout = words.duration()?;

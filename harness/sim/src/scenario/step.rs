@@ -13,12 +13,10 @@ use std::time::Duration;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Step {
-    /// `upgrade NODE`: it leaves the cluster if it runs, gets the newest release, and starts again.
+    /// `upgrade NODE`: it leaves the cluster if it runs, gets this release, and starts again.
     Upgrade(String),
-    /// `downgrade NODE`: like `upgrade`, but installs Metronome 0.1.0.
-    Downgrade(String),
-    /// `confirm upgrade [without NODE...]`: an operator confirms the upgrade, on the coordinator if its release can do
-    /// that.
+    /// `confirm upgrade [without NODE...]`: an operator confirms the upgrade, on the coordinator unless that runs
+    /// Pacemaker.
     Confirm(Vec<String>),
     /// `unreachable NODE`: the network tells all others that nothing listens at its ports and that its connections are
     /// closed, although it is alive.
@@ -60,7 +58,6 @@ impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Step::Upgrade(node) => write!(f, "upgrade {node}"),
-            Step::Downgrade(node) => write!(f, "downgrade {node}"),
             Step::Pacemaker(node) => write!(f, "pacemaker {node}"),
             Step::Confirm(without) if without.is_empty() => f.write_str("confirm upgrade"),
             Step::Confirm(without) => write!(f, "confirm upgrade without {}", without.join(" ")),
@@ -86,7 +83,7 @@ impl fmt::Display for Step {
 pub(super) fn step(verb: &str, s: &Scenario, words: &mut Words<'_>) -> Result<Step, ScenarioError> {
     Ok(match verb {
         "upgrade" => Step::Upgrade(node(s, words)?),
-        "downgrade" => Step::Downgrade(node(s, words)?),
+        "downgrade" => return Err(words.unsupported("'upgrade NODE', which restarts the node")),
         "pacemaker" => Step::Pacemaker(node(s, words)?),
         "unreachable" => Step::Unreachable(node(s, words)?),
         "save" | "push" | "delete" | "modify" | "failcount" => Step::Cib(CibEdit::read(verb, s, words)?),

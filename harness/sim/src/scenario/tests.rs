@@ -165,16 +165,20 @@ fn every_bug_is_read_and_written() {
 #[test]
 fn pacemakers_are_read_and_written() {
     let script = Script::read("nodes a b c\npacemaker a b\nat 5s pacemaker c\n").unwrap();
-    assert_eq!(script.formats, [("a".to_owned(), 0), ("b".to_owned(), 0)]);
+    assert_eq!(script.pacemakers, ["a", "b"]);
     assert!(script.write().ends_with("pacemaker a\npacemaker b\nat 5s pacemaker c\n"));
 }
 
 #[test]
-fn releases_are_read_and_written() {
-    let text =
-        "nodes a b c\nformat 1 a b\nat 5s upgrade a\nat 6s confirm upgrade without b c\nby 7s format 2 confirmed\n";
+fn statements_for_unsupported_releases_are_errors() {
+    assert!(wrong("nodes a\nformat 1 a\n").starts_with("2:1: releases before 0.6.0 are not simulated: "));
+    assert!(wrong("nodes a\nat 5s downgrade a\n").starts_with("2:7: releases before 0.6.0 are not simulated: "));
+}
+
+#[test]
+fn upgrades_are_read_and_written() {
+    let text = "nodes a b c\nat 5s upgrade a\nat 6s confirm upgrade without b c\nby 7s format 2 confirmed\n";
     let script = Script::read(text).unwrap();
-    assert_eq!(script.formats, [("a".to_owned(), 1), ("b".to_owned(), 1)]);
     assert_eq!(script.steps[1].what, Step::Confirm(vec!["b".into(), "c".into()]));
     assert_eq!(Script::read(&script.write()).unwrap().write(), script.write());
     assert_eq!(wrong("nodes a\nat 5s upgrade x\n"), "2:15: expected a node (a), found 'x'");

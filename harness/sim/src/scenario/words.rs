@@ -52,6 +52,13 @@ impl<'a> Words<'a> {
         self.expected(expected)
     }
 
+    /// The error for the word that was just read, if it stands for a release before 0.6.0.
+    pub(super) fn unsupported(&mut self, instead: &str) -> ScenarioError {
+        self.at -= 1;
+        let what = format!("releases before 0.6.0 are not simulated: remove this line, or use {instead}");
+        ScenarioError { line: self.line, column: self.column(), what }
+    }
+
     pub(super) fn next(&mut self, what: &str) -> Result<&'a str, ScenarioError> {
         self.parsed(what, Some)
     }

@@ -1,7 +1,6 @@
 //! Writes scenarios, so that the events of a run can be edited and replayed.
 
 use super::{AgentFault, At, Between, DiskFault, Event, NetworkSetting, Scenario, Script, Stretch, on_link};
-use crate::world::pacemaker;
 use std::time::Duration;
 
 impl Script {
@@ -17,10 +16,7 @@ impl Script {
     }
 
     fn settings(&self) -> Vec<String> {
-        let mut lines = Vec::from_iter(self.formats.iter().map(|(name, format)| match *format {
-            pacemaker::FORMAT => format!("pacemaker {name}"),
-            format => format!("format {format} {name}"),
-        }));
+        let mut lines = Vec::from_iter(self.pacemakers.iter().map(|name| format!("pacemaker {name}")));
         lines.extend(self.votes.iter().map(|(name, votes)| format!("votes {name} {votes}")));
         lines.extend((!self.nat.is_empty()).then(|| format!("nat {}", self.nat.join(" "))));
         lines.extend((self.sequence != 0).then(|| format!("sequence {}", self.sequence)));

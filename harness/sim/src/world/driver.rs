@@ -203,6 +203,8 @@ impl Simulation {
                         continue;
                     }
                     let host = &mut self.hosts[at];
+                    #[cfg(test)]
+                    let output = host.disguises.apply(output);
                     if let Some(device) = &mut host.waiting.device {
                         device.note(host.clock.local(self.now), &output);
                     }

@@ -42,6 +42,9 @@ pub(crate) struct Host {
     pub(crate) waiting: Waiting,
     /// Changes the node's inputs and outputs, to break a rule on purpose.
     pub(crate) tampering: Option<Tampering>,
+    /// The members whose messages it gets as those of a release before 0.6.0.
+    #[cfg(test)]
+    pub(crate) disguises: super::unsupported::Disguises,
     /// Its supervisor and its watchdog.
     pub(crate) processes: Processes,
     pub(crate) clock: Clock,
@@ -54,7 +57,7 @@ pub(crate) struct Host {
     pub(crate) calendar_off: i64,
     /// Whether it was stopped to install another release, and starts again.
     pub(crate) installing: bool,
-    /// It ran a release without an ownership record, and has not joined a coordinator with a newer one since.
+    /// It ran Pacemaker, which has no ownership record, and has not joined a coordinator since.
     pub(crate) had_no_record: bool,
     /// Whether its node runs with the memory of a snapshot. Its own state is not checked, only its effect on others.
     pub(crate) reverted: bool,

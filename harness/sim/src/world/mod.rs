@@ -14,4 +14,6 @@ pub(crate) mod pacemaker;
 pub(crate) mod remote;
 pub(crate) mod supervision;
 mod takeover;
+#[cfg(test)]
+mod unsupported;
 pub(crate) mod watchdog;

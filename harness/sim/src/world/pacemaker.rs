@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use totem_core::member::Output;
 
-/// The message format of a release that has none of Metronome's.
+/// The number of Pacemaker's protocol among the message formats.
 pub(crate) const FORMAT: u32 = 0;
 
 /// How long a question may stay unanswered while the ring and its groups stay as they are.

@@ -50,8 +50,7 @@ impl Candidacy {
         self.elector.count_like_pacemaker(like);
     }
 
-    /// Takes the age of this process for the next elections. With a failing disk it is zero, which loses to all others
-    /// in every release.
+    /// Takes the age of this process for the next elections. With a failing disk it is zero, which loses to all others.
     pub(super) fn update_age(&mut self, now: Duration) {
         let age = self.age_at_start + now.saturating_sub(self.started);
         self.elector.set_age(if self.disk == Disk::Works { age } else { Duration::ZERO });

@@ -17,7 +17,7 @@ impl Controller {
     /// [`unfinished_actions`](Self::unfinished_actions) to
     /// the planner, as [`PlanContext::unfinished`](crate::PlanContext::unfinished).
     pub fn allow_concurrent_transitions(&mut self, may: bool) {
-        // The release of a joining node is known only after its join has aborted the transition.
+        // The driver allows it for a joining node only after its join has aborted the transition.
         if may && self.current_transition().is_some_and(Transition::is_active) {
             self.want_pass();
         }

@@ -350,7 +350,7 @@ mod tests {
         assert_eq!(outcome(&new, 5, &new, 5), ElectionState::Start, "name a < b");
     }
 
-    /// The ballots of the first release lose in a confirmed cluster. Nobody agrees to them, not even nodes that have
+    /// Ballots without the confirmed format lose. Nobody agrees to them, not even nodes that have
     /// just lost.
     #[test]
     fn a_node_without_the_confirmed_format_never_wins() {

@@ -23,6 +23,11 @@ impl FeatureSet {
         self.number(0) == joiner.number(0) && self.number(1) <= joiner.number(1)
     }
 
+    /// One that admits no node of this feature set.
+    pub(super) fn incompatible(&self) -> FeatureSet {
+        FeatureSet(vec![self.number(0).wrapping_add(1)])
+    }
+
     /// The newest message format that its node supports: the fourth number, which is sent in joins.
     pub fn format(&self) -> u32 {
         self.number(3).max(1)
@@ -108,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn format_announcements_are_compatible_with_the_first_release() {
+    fn announcing_a_format_keeps_feature_sets_compatible() {
         let (old, new) = (f("3.20.5"), f("3.20.5").with_format(2));
         assert_eq!((new.to_string().as_str(), new.format(), old.format()), ("3.20.5.2", 2, 1));
         assert!(old.admits(&new) && new.admits(&old));

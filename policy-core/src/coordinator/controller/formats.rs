@@ -1,16 +1,16 @@
 //! Nodes of different releases: which of them may coordinate, and which may join.
 //!
-//! The messages between controllers have a numbered format. The first format has no field for this number, and cannot
-//! get one, because the first release must still understand it. So a node announces its newest format in its feature
-//! set, which every release reads, and in a way that the first release accepts.
+//! The messages between controllers have a numbered format. Elections and joins use format 1, which has no field for
+//! this number. So a node announces its newest format in its feature set.
 //!
 //! - In the offers, requests and results of a join, the fourth number is the newest format of the sender: `3.20.5.2`.
 //!   Both sides see whether they are compatible; [CT-1.8] compares only two numbers.
 //! - Ballots have a leading zero for each confirmed format after the first: `0.3.20.5` for format 2. The lowest feature
 //!   set wins ([CT-3.5]), so a node that does not know that format cannot win.
 
-use super::FeatureSet;
+use super::{Ballot, Controller, FeatureSet, Message, NodeId, Receiver};
 use std::fmt;
+use std::time::Duration;
 
 /// The message formats that a node supports, and the one that its cluster was confirmed for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,7 +25,7 @@ pub struct Formats {
 }
 
 impl Default for Formats {
-    /// Those of the first release.
+    /// Format 1 alone, which leaves a feature set as Pacemaker has it.
     fn default() -> Self {
         Formats::new(1, 1)
     }
@@ -54,6 +54,21 @@ impl Formats {
         } else {
             None
         }
+    }
+}
+
+impl Controller {
+    /// Makes the controller of another node end and stay down, whichever node coordinates. The driver must keep all
+    /// messages of that node from this controller, and call this again if one of them is a vote.
+    ///
+    /// A controller ends if it gets an offer to join whose feature set does not admit it ([CT-1.8]). A coordinator would
+    /// call an election instead, so it first gets a vote that beats every other.
+    pub fn dismiss(&mut self, node: NodeId) {
+        let feature_set = self.me.feature_set.ranked(u32::MAX);
+        let ballot = Ballot { owner: self.me.id, round: 0, age: Some(Duration::ZERO), feature_set };
+        self.send(Receiver::Node(node), Message::Vote(ballot));
+        let feature_set = self.me.feature_set.incompatible().with_format(self.compatibility.formats().newest);
+        self.send(Receiver::Node(node), Message::JoinOffer { join: 0, dc_leaving: false, feature_set });
     }
 }
 

@@ -375,7 +375,7 @@ impl Controller {
             Message::Result { .. } if !self.is_dc() => {}
             Message::Result { key, report, .. } if is_probe_rejection(&report) => self.requeue_probe(&key),
             Message::Result { place, resource, key, operation_key, report } => {
-                // Nodes of the first release pass on what the agent has answered.
+                // No answer to a notification counts as a failure, whatever its sender reports.
                 let is_notify = is_notification(&resource, &operation_key);
                 let report = if is_notify { Report::default() } else { report };
                 self.match_result(now, &place, &key, &operation_key, &report, true);

@@ -331,7 +331,7 @@ impl Controller {
         }
     }
 
-    /// Sets the formats that this node supports and the confirmed one. The default is that of the first release.
+    /// Sets the formats that this node supports and the confirmed one. The default is format 1 alone.
     pub fn handle_formats(&mut self, formats: Formats) {
         self.compatibility.set_formats(formats);
     }

@@ -59,7 +59,7 @@ impl Controller {
     }
 
     /// The value of `in_ccm` or `crmd` for a node that is there since this second, or 0 if it is not. `words` are those
-    /// of older releases for no and yes.
+    /// of older Pacemakers for no and yes.
     pub(super) fn presence(&self, since: u64, words: [&str; 2]) -> String {
         if self.compatibility.is_beside_pacemaker() && is_below(&self.me.feature_set.to_string(), TIMES_SINCE) {
             words[usize::from(since > 0)].to_owned()

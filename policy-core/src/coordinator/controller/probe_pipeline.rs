@@ -40,7 +40,7 @@ pub(super) fn is_probe_rejection(report: &Report) -> bool {
 
 impl Controller {
     /// Enables pipelining of probes while this node is coordinator: many are sent at once, and queued on their node. It
-    /// saves most messages of a first start, and all members must run a release that supports it. Off by default.
+    /// saves most messages of a first start, and all members must support it. Off by default.
     pub fn send_probes_ahead(&mut self, may: bool) {
         self.compatibility.allow_probes_ahead(may);
     }

@@ -61,7 +61,7 @@ impl Controller {
         let Some(lrm) = self.remote_lrms.get_mut(name) else { return };
         let call = operation.call;
         if !lrm.operations.contains_key(&call) {
-            // A host of release 0.5.0 has no inventory, and reports the starts of instances beyond `clone-max` again.
+            // A host without an inventory reports the starts of instances beyond `clone-max` again.
             let is_surplus = operation.task == "start"
                 && operation.resource.contains(':')
                 && !lrm.remembered.contains_key(&operation.resource);

@@ -60,7 +60,7 @@ impl Handover {
     }
 }
 
-/// The call id of an entry, unless it is pending or has the placeholder of an older release.
+/// The call id of an entry, unless it is pending or has a placeholder.
 fn call_of(cib: &Document, entry: XmlNode) -> Option<u32> {
     cib.attr(entry, "call-id")?.parse().ok().filter(|&call| i64::from(call) < WITHOUT_HISTORY)
 }

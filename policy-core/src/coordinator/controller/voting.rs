@@ -12,7 +12,7 @@ impl Controller {
     }
 
     /// Reports whether this node's disk fails; call it again after each failed write. Meanwhile the node votes with age
-    /// zero, and so loses to all others in every release. A coordinator calls an election if `others` says that another
+    /// zero, and so loses to all others. A coordinator calls an election if `others` says that another
     /// member can still write.
     pub fn handle_disk(&mut self, now: Duration, fails: bool, others: bool) {
         self.candidacy.note_disk(now, fails, others);

@@ -191,7 +191,7 @@ mod tests {
             stonith-watchdog-timeout,sigkill,bundle,rsc_ticket,utilization,globally-unique,remote-node,\
             resource cleanup,resource refresh,configure delete,push cib,suspend,promote takes,timeout-retries,\
             concurrent-transitions,model detailed, delay=,fence_scsi,clearstate,resource-discovery,requires=,\
-            record-pending,start-delay,order in-sequence,primitive unmonitored,erase n,upgrade n";
+            record-pending,start-delay,order in-sequence,primitive unmonitored,erase n";
         for feature in features.split(',') {
             assert!(all.contains(feature), "{feature}");
         }

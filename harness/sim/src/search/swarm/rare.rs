@@ -11,7 +11,7 @@ pub(super) fn draw(draw: &mut Draw, cluster: &mut Cluster) {
             storage_fencing(cluster);
         }
     }
-    for kind in [slow_fencing, confirmation, discovery, requires, unrecorded, set, unmonitored, erase, older_release] {
+    for kind in [slow_fencing, confirmation, discovery, requires, unrecorded, set, unmonitored, erase] {
         if draw.chance(7) {
             kind(draw, cluster);
         }
@@ -115,10 +115,4 @@ fn erase(draw: &mut Draw, cluster: &mut Cluster) {
         cluster.at(time, format!("erase {member}"));
         cluster.at(time + Duration::from_secs(20), format!("boot {member}"));
     }
-}
-
-fn older_release(draw: &mut Draw, cluster: &mut Cluster) {
-    let member = draw.one_of(&cluster.members);
-    cluster.state(format!("format 1 {member}"));
-    cluster.at(draw.time(), format!("upgrade {member}"));
 }
