@@ -255,6 +255,7 @@ impl Services {
     pub fn handle_output(&mut self, now: Duration, output: &member::Output) {
         self.enter(now);
         match output {
+            _ if self.must_leave() => {}
             member::Output::Configuration(change) => self.on_configuration(change),
             member::Output::Synchronized(ring) if *ring == self.membership.ring() => {
                 self.membership.end_synchronisation();
@@ -290,6 +291,10 @@ impl Services {
             self.on_visit(visit);
         }
         let Some(connection) = self.connection else { return false };
+        if self.must_leave() {
+            self.connection = None;
+            return member.leave(&self.config.group).is_ok();
+        }
         let mut any = false;
         while let Some((messages, guarantee)) = self.poll_send() {
             match member.multicast(connection, messages.clone(), guarantee) {
@@ -321,6 +326,12 @@ impl Services {
     /// The connection over which the member sends and receives for these services, once they have [joined](Self::join).
     pub fn connection(&self) -> Option<ConnectionId> {
         self.connection
+    }
+
+    /// Whether this member has to leave for good, so that a majority with a [refused](super::Health::refused) member
+    /// can go on. [`handle_member`](Self::handle_member) then leaves the group. [SV-19.2]
+    pub fn must_leave(&self) -> bool {
+        self.releases.excludes_majority()
     }
 
     /// Handles expired timers.

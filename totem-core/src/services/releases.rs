@@ -33,6 +33,8 @@ pub(super) struct Releases {
     refused: BTreeSet<NodeId>,
     /// One of the known members has a replica.
     has_state: bool,
+    /// The unmarked members are a majority of the voters, by the `Hello` of one of them.
+    has_majority: bool,
 }
 
 impl Releases {
@@ -59,7 +61,13 @@ impl Releases {
         }
         self.refused.extend((!has_details).then_some(from));
         self.has_state |= hello.history.is_some_and(|history| !history.is_provisional());
+        self.has_majority |= 2 * hello.voters.intersection(&self.unmarked).count() > hello.voters.len();
         self.is_complete()
+    }
+
+    /// Whether the members that are left out are a majority. They cannot go on while a marked member is in the group.
+    pub(super) fn excludes_majority(&self) -> bool {
+        self.excludes_unmarked() && self.has_majority
     }
 
     pub(super) fn refused(&self) -> &BTreeSet<NodeId> {

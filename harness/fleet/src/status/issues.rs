@@ -67,7 +67,7 @@ pub enum Trouble {
         ours: Option<ClusterId>,
     },
     /// Another member runs a release before 0.6.0. It counts as missing, and does nothing while it is connected to
-    /// this member. The same goes for members of 0.6.0 beside it.
+    /// this member. The same goes for members of 0.6.0 beside it. If those together are a majority, this member leaves.
     #[non_exhaustive]
     UnsupportedRelease {
         /// The other member.

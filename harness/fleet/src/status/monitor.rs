@@ -83,6 +83,11 @@ impl Core {
         let ready = self.check_health(now);
         self.request_snapshots(now);
         self.log_view();
+        if self.services.must_leave() && self.leave_deadline.is_none() {
+            let me = &self.config.name;
+            self.config.emit(Level::Warn, &format!("{me} leaves, so that the older members can go on without it"));
+            self.leave(None);
+        }
         self.log_waits(now);
         self.log_lease(now);
         if cfg!(feature = "metrics") {

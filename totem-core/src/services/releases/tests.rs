@@ -68,7 +68,6 @@ struct Fleet {
     processes: [Option<Process>; 3],
     sequences: [u64; 3],
     datagrams: Vec<(usize, usize, Bytes)>,
-    cut_off: Option<usize>,
     now: Duration,
     acknowledged: Vec<String>,
     /// Who has had a write acknowledged, and who the lock, in the last run.
@@ -78,9 +77,8 @@ struct Fleet {
 
 impl Fleet {
     fn new(releases: [Release; 3]) -> Self {
-        let (processes, sequences, datagrams, cut_off, now, acknowledged, writers, holders) = Default::default();
-        let mut fleet =
-            Self { releases, processes, sequences, datagrams, cut_off, now, acknowledged, writers, holders };
+        let (processes, sequences, datagrams, now, acknowledged, writers, holders) = Default::default();
+        let mut fleet = Self { releases, processes, sequences, datagrams, now, acknowledged, writers, holders };
         (0..3).for_each(|i| fleet.restart(i, releases[i]));
         fleet.run();
         fleet
@@ -144,9 +142,7 @@ impl Fleet {
                     member::Output::PersistRingSequence(sequence) => self.sequences[i] = *sequence,
                     member::Output::Transmit { to, datagram, .. } => {
                         let to = peers.iter().position(|peer| peer.addresses[0] == *to).unwrap();
-                        if i == to || self.cut_off.is_none_or(|cut_off| ![i, to].contains(&cut_off)) {
-                            self.datagrams.push((i, to, datagram.clone()));
-                        }
+                        self.datagrams.push((i, to, datagram.clone()));
                     }
                     member::Output::Group(change) if self.releases[i] == Current => {
                         for member in &mut change.members {
@@ -212,19 +208,15 @@ fn a_majority_goes_on_without_an_old_member_until_it_is_upgraded() {
 }
 
 #[test]
-fn a_new_member_among_old_ones_names_them_and_nothing_is_lost() {
+fn a_new_member_among_old_ones_names_them_and_leaves_so_that_they_go_on() {
     for old in [V3, V5] {
         let mut fleet = Fleet::new([old; 3]);
         fleet.restart(2, Current);
         fleet.run();
         assert_eq!(fleet.refused(2), NODES[..2]);
-        assert_eq!(fleet.process(2).standing, Primary::NoMajority { present: 1, needed: 2 });
-        fleet.run();
-        assert_eq!((fleet.writers, fleet.holders), Default::default());
-
-        fleet.cut_off = Some(2);
-        fleet.run();
+        assert!(fleet.process(2).services.must_leave());
         assert_eq!(fleet.writers, [true, true, false]);
+        assert!(!fleet.holders[2] && fleet.holders.contains(&true));
         fleet.assert_complete(0);
     }
 }
@@ -232,10 +224,9 @@ fn a_new_member_among_old_ones_names_them_and_nothing_is_lost() {
 #[test]
 fn a_majority_without_replicas_does_not_bootstrap_beside_an_old_member_that_has_one() {
     let mut fleet = Fleet::new([V5; 3]);
-    for i in [2, 1] {
-        fleet.restart(i, Current);
-        fleet.run();
-    }
+    (1..3).for_each(|i| fleet.restart(i, Current));
+    fleet.run();
+    fleet.run();
     assert_eq!(fleet.process(1).standing, Primary::NoMemory { remember: 0, needed: 2 });
     assert_eq!((fleet.writers, fleet.holders), Default::default());
 
@@ -246,16 +237,18 @@ fn a_majority_without_replicas_does_not_bootstrap_beside_an_old_member_that_has_
 }
 
 #[test]
-fn a_member_of_0_6_beside_an_old_one_neither_acts_nor_is_refused() {
+fn a_member_of_0_6_beside_an_old_one_is_not_refused_and_goes_on_with_it() {
     let mut fleet = Fleet::new([V5, V6, V6]);
     fleet.restart(2, Current);
     fleet.run();
     fleet.run();
     assert_eq!(fleet.refused(2), [NODES[0]]);
-    assert_eq!((fleet.writers, fleet.holders), Default::default());
+    assert_eq!(fleet.writers, [true, true, false]);
 
-    fleet.restart(0, V6);
-    fleet.run();
+    for (i, release) in [(0, V6), (2, Current)] {
+        fleet.restart(i, release);
+        fleet.run();
+    }
     assert!(fleet.refused(2).is_empty() && fleet.writers == [true; 3]);
     fleet.assert_complete(2);
 }
