@@ -26,15 +26,15 @@ pub enum Overlap {
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Voting {
-    /// The arbiter treats its vote as a lease. `corosync-qnetd` does not.
+    /// The arbiter treats its vote as a lease. `corosync-qnetd` and that of release 0.5.0 or older do not.
     pub has_leases: bool,
+    /// A node may run release 0.5.0 or older.
+    pub has_older_nodes: bool,
 }
 
 impl Voting {
-    /// With Metronome's arbiter.
-    pub const CURRENT: Voting = Voting { has_leases: true };
-    /// With `corosync-qnetd`.
-    pub const QNETD: Voting = Voting { has_leases: false };
+    /// All are of this release.
+    pub const CURRENT: Voting = Voting { has_leases: true, has_older_nodes: false };
 }
 
 impl Config {
@@ -81,15 +81,20 @@ impl Config {
                 return unbounded("the algorithm lms and wait_for_all", "use ffsplit, or remove wait_for_all");
             }
             _ if may_outrank_holder && !voting.has_leases => {
-                return unbounded(
-                    "the algorithm lms and corosync-qnetd",
-                    "use ffsplit, or the arbiter of this release",
-                );
+                let cause = "the algorithm lms and corosync-qnetd, or an arbiter of release 0.5.0 or older";
+                return unbounded(cause, "use ffsplit, or the arbiter of this release");
             }
             _ => {}
         }
-        // The other side counts its vote for one lease, after `corosync-qnetd` has given that to this side. The arbiter
-        // can then forget this side as well, and return the vote to the other one.
-        if voting.has_leases { Overlap::None } else { Overlap::Bounded(2 * lease_length(heartbeat(device.timeout))) }
+        let heartbeat = heartbeat(device.timeout);
+        // How long the other side counts a vote that the arbiter has given to this one. Older nodes notice a silent
+        // arbiter later, and a reload lets their last vote count for another timeout.
+        let theirs = if voting.has_older_nodes { 2 * heartbeat + device.timeout } else { lease_length(heartbeat) };
+        match voting {
+            // The arbiter can then forget this side as well, and return the vote to the other one.
+            Voting { has_leases: false, .. } => Overlap::Bounded(theirs + lease_length(heartbeat)),
+            Voting { has_older_nodes: true, .. } => Overlap::Bounded(theirs),
+            Voting { .. } => Overlap::None,
+        }
     }
 }

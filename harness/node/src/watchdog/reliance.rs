@@ -25,15 +25,19 @@ enum Setting {
     Wait(Duration),
 }
 
-/// For how long a lost node may have quorum beside this one.
-fn quorum_overlap(cx: &Context<'_>, has_leases: bool) -> Overlap {
-    cx.config.totem.quorum_overlap(Voting { has_leases })
-}
-
 impl Watchdog {
+    /// For how long a lost node may have quorum beside this one.
+    fn overlap(&self, cx: &Context<'_>, has_leases: bool) -> Overlap {
+        let is_older = |(id, name)| {
+            matches!(self.promises.promise_of(id), None | Some(Promise::InCib)) && promise_in_cib(cx, name).is_some()
+        };
+        let has_older_nodes = cx.config.totem.quorum.device.is_some() && configured_members(cx.cib()).any(is_older);
+        cx.config.totem.quorum_overlap(Voting { has_leases, has_older_nodes })
+    }
+
     /// Tells the administrator if no watchdog counts as fencing, because a lost node may keep its quorum.
     fn report_overlap(&mut self, cx: &Context<'_>, setting: Setting) {
-        let text = match quorum_overlap(cx, self.arbiter_has_leases != Some(false)) {
+        let text = match self.overlap(cx, self.arbiter_has_leases != Some(false)) {
             Overlap::Unbounded { cause, remedy } if setting != Setting::Off => Some(format!(
                 "with {cause}, both sides of a split network can have quorum, so a watchdog does not count as fencing. \
                 Configure a fence device, or {remedy}"
@@ -50,7 +54,7 @@ impl Watchdog {
         let text = text.to_owned();
         self.report_overlap(cx, setting);
         // Beside Pacemaker a refusal ends this node, and only Pacemaker's guarantees hold.
-        let is_futile = !cx.is_beside_pacemaker() && matches!(quorum_overlap(cx, true), Overlap::Unbounded { .. });
+        let is_futile = !cx.is_beside_pacemaker() && matches!(self.overlap(cx, true), Overlap::Unbounded { .. });
         let refusal = match (setting, own_promise(cx)) {
             (Setting::Off, _) => None,
             _ if cx.config.totem.quorum.two_node && !cx.config.totem.quorum.auto_tie_breaker => {
@@ -81,7 +85,7 @@ impl Watchdog {
         self.copy_promise(cx);
         self.copy_confirmed_promises(cx);
         let promised = self.promised(cx);
-        let overlap = match quorum_overlap(cx, self.arbiter_has_leases == Some(true)) {
+        let overlap = match self.overlap(cx, self.arbiter_has_leases == Some(true)) {
             Overlap::None => Some(Duration::ZERO),
             Overlap::Bounded(time) => Some(time),
             Overlap::Unbounded { .. } => None,

@@ -41,8 +41,9 @@ fn warning(config: &Config) -> Option<String> {
         Overlap::None | Overlap::Bounded(_) => None,
     };
     // The file does not say which program the arbiter is.
-    with(Voting::CURRENT, "has no effect")
-        .or_else(|| with(Voting::QNETD, "may have no effect, depending on the arbiter"))
+    with(Voting::CURRENT, "has no effect").or_else(|| {
+        with(Voting { has_leases: false, ..Voting::CURRENT }, "may have no effect, depending on the arbiter")
+    })
 }
 
 #[cfg(test)]

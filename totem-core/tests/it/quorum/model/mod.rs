@@ -15,6 +15,7 @@ const UNBOUNDED: Duration = Duration::from_secs(60);
 const FFSPLIT: &str = "device {\nmodel: net\nvotes: 1\nnet {\nhost: a\nalgorithm: ffsplit\n}\n}\n";
 const LMS: &str = "device {\nmodel: net\nnet {\nhost: a\nalgorithm: lms\n}\n}\n";
 const WAIT: &str = "wait_for_all: 1\n";
+const QNETD: Voting = Voting { has_leases: false, has_older_nodes: false };
 
 fn configs(nodes: usize, quorum: &str) -> Vec<Config> {
     let list: String =
@@ -28,7 +29,7 @@ fn configs(nodes: usize, quorum: &str) -> Vec<Config> {
 fn start(nodes: usize, quorum: &str, voting: Voting) -> World {
     let own = Server::Own(Arbiter::restarted(Duration::ZERO));
     let server = if voting.has_leases { own } else { Server::Foreign(qnetd::Qnetd::default()) };
-    World::new(configs(nodes, quorum), server)
+    World::new(configs(nodes, quorum), server, voting.has_older_nodes)
 }
 
 #[derive(Default)]
@@ -115,15 +116,15 @@ fn lms() {
 
 #[test]
 fn corosync_qnetd() {
-    check_sizes(FFSPLIT, Voting::QNETD);
-    check_sizes(LMS, Voting::QNETD);
+    check_sizes(FFSPLIT, QNETD);
+    check_sizes(LMS, QNETD);
 }
 
 /// Each side in turn is forgotten by the arbiter, and reloads before its vote has expired.
 #[test]
 fn with_corosync_qnetd_reloads_can_prolong_two_quorums_but_no_wait_outlasts_the_bound() {
-    let Overlap::Bounded(bound) = configs(2, FFSPLIT)[0].quorum_overlap(Voting::QNETD) else { panic!("no bound") };
-    let mut world = start(2, FFSPLIT, Voting::QNETD);
+    let Overlap::Bounded(bound) = configs(2, FFSPLIT)[0].quorum_overlap(QNETD) else { panic!("no bound") };
+    let mut world = start(2, FFSPLIT, QNETD);
     [Step::Split(0b01), Step::Wait(13), Step::ResetAtArbiter(0)].into_iter().for_each(|step| world.apply(step));
     for forgotten in [1, 0].repeat(10) {
         for step in [Step::Wait(5), Step::ResetAtArbiter(forgotten), Step::Reload(1 - forgotten)] {
@@ -132,6 +133,12 @@ fn with_corosync_qnetd_reloads_can_prolong_two_quorums_but_no_wait_outlasts_the_
         }
     }
     assert!(world.overlap.is_some_and(|longest| longest <= bound), "{:?}", world.overlap);
+}
+
+#[test]
+fn older_releases() {
+    check(2, FFSPLIT, Voting { has_leases: true, has_older_nodes: true });
+    check(2, FFSPLIT, Voting { has_leases: false, has_older_nodes: true });
 }
 
 #[test]

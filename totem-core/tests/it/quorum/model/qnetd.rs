@@ -1,5 +1,5 @@
 //! An arbiter that decides as [QG-4.6] and [QG-4.7] describe `corosync-qnetd`: it forgets the vote of a closed
-//! connection, and with `lms` it answers only the client that asks.
+//! connection, and with `lms` it answers only the client that asks. Older releases of Metronome promise no less.
 
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
