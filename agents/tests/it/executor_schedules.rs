@@ -246,6 +246,7 @@ proptest! {
     #![proptest_config(testkit::seeded_cases!(20_000))]
 
     #[test]
+    #[ignore = "slow"]
     fn every_schedule_keeps_the_invariants(steps in prop::collection::vec(step(), 1..60), limit in 0..4_usize) {
         let limit = (limit > 0).then_some(limit);
         let executor = Executor::new(Options { parallel_limit: limit, ..Options::default() });

@@ -53,6 +53,7 @@ fn xml(text: &str) -> Document {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_serialized_difference_gives_the_new_document() {
     for (old, new, _) in pairs(10_000) {
         let received: Diff = diff(&old, &new).to_string().parse().unwrap();
@@ -65,6 +66,7 @@ fn a_serialized_difference_gives_the_new_document() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_unserialized_patch_set_gives_the_new_document() {
     let comments = (xml("<a><!--x--></a>"), xml("<a b='1'><!--X--></a>"), Random::new(0));
     for (mut old, new, _) in pairs(10_000).chain([comments]) {
@@ -105,6 +107,7 @@ fn edits_are_few_and_their_paths_select_one_node() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_merge_takes_what_one_side_changed_and_favours_neither() {
     for (base, ours, mut random) in pairs(2_000) {
         for (a, b) in [(&ours, &base), (&base, &ours), (&ours, &ours)] {

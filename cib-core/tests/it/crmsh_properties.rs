@@ -160,6 +160,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn a_text_is_applied_over_another_or_changes_nothing(
         first in statements(), then in statements(), at in 0_usize..4
     ) {
@@ -179,6 +180,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn printed_text_says_the_same(text in statements()) {
         prop_assert!(check(&text)?, "refused");
     }

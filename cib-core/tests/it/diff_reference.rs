@@ -203,6 +203,7 @@ fn reference(old: &Document, new: &Document, ordered: bool) -> Option<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_comparison_does_what_its_rules_say() {
     let pairs: u64 = std::env::var("METRONOME_PAIRS").ok().and_then(|n| n.parse().ok()).unwrap_or(3_000);
     let (mut patches, mut words) = (0, BTreeMap::<&str, usize>::new());

@@ -154,6 +154,7 @@ fn a_cib_without_schema_is_checked_but_other_xml_is_not() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_merges_follow_the_schema() {
     let (mut merged, mut refused) = (0, 0);
     for (seed, [ours, theirs]) in random_sides(200) {

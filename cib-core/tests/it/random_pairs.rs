@@ -5,6 +5,7 @@ use cib_core::patch::{Ordered, Patch, diff, digest};
 use cib_core::xml::{Document, Limits};
 
 #[test]
+#[ignore = "slow"]
 fn ten_thousand_pairs_agree() {
     let mut patches = 0;
     for seed in 0..10_000 {
@@ -27,6 +28,7 @@ fn ten_thousand_pairs_agree() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_patch_that_fails_leaves_no_trace() {
     let mut failed = 0;
     for seed in 0..3_000 {

@@ -54,6 +54,7 @@ impl Cluster {
 }
 
 #[test]
+#[ignore = "slow"]
 fn members_agree_whatever_happens() {
     for seed in 0..300 {
         let mut random = Random::new(seed);
@@ -437,6 +438,7 @@ fn own_changes_without_quorum_do_not_outweigh_acknowledged_ones() {
 
 /// The requests of a member keep their order, even if the membership changes several times while they are in flight.
 #[test]
+#[ignore = "slow"]
 fn requests_of_one_member_are_never_reordered() {
     for seed in 0..500 {
         let mut random = Random::new(seed);

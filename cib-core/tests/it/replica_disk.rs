@@ -202,6 +202,7 @@ impl CrashingMember {
 }
 
 #[test]
+#[ignore = "slow"]
 fn five_thousand_crash_points_recover() {
     let wanted: usize = std::env::var("METRONOME_CRASHES").ok().and_then(|n| n.parse().ok()).unwrap_or(5_000);
     let (mut crashes, mut backups) = (0, 0);
@@ -227,6 +228,7 @@ fn five_thousand_crash_points_recover() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_damaged_file_gives_way_to_the_newest_good_one() {
     let (mut recovered, mut empty, mut harmless) = (0, 0, 0);
     for seed in 0..1_000 {

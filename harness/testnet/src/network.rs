@@ -169,7 +169,8 @@ impl<I> Network<I> {
     pub fn fail(&self, what: impl Display) -> ! {
         let (seed, now, thread) = (self.seed, self.now, std::thread::current());
         let test = thread.name().unwrap_or_default();
-        panic!("seed {seed} at {now:?}: {what}\nrerun: METRONOME_SEEDS={seed} cargo test --test it -- --exact {test}");
+        let rerun = format!("METRONOME_SEEDS={seed} cargo test --test it -- --include-ignored --exact {test}");
+        panic!("seed {seed} at {now:?}: {what}\nrerun: {rerun}");
     }
 
     /// Calls [`Self::fail`] if a checker has found a violation.

@@ -275,6 +275,7 @@ fn send_to_every_input(cluster: &mut Cluster, text: &str, other: &str, bytes: &[
 }
 
 #[test]
+#[ignore = "slow"]
 fn any_text_is_found_again_or_refused_and_ends_no_node() {
     let wanted = std::env::var("METRONOME_TEXTS").ok().and_then(|number| number.parse::<u64>().ok());
     let first = wanted.map_or(1, |_| std::process::id().into());

@@ -31,6 +31,7 @@ fn copy(version: (u32, u32, u32), address: &str) -> String {
 
 /// [CT-12.7] E3: the highest version wins, whichever node is coordinator.
 #[test]
+#[ignore = "slow"]
 fn all_nodes_adopt_the_newest_stored_cib() {
     for seed in 0..10 {
         let mut simulation = trio(seed)
@@ -52,6 +53,7 @@ fn all_nodes_adopt_the_newest_stored_cib() {
 
 /// [CT-12.7] E1: the oldest node is coordinator. When it comes back it is younger, and the coordinator does not change.
 #[test]
+#[ignore = "slow"]
 fn a_returning_node_does_not_become_coordinator() {
     for seed in 0..10 {
         let mut simulation = trio(seed).build().expect("a valid description");

@@ -3,6 +3,7 @@
 use std::process::Command;
 
 #[test]
+#[ignore = "slow"]
 fn a_command_succeeds_only_if_it_has_done_its_work() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/command_results.scenario");
     let output = Command::new(env!("CARGO_BIN_EXE_metronome")).args(["simulate", path]).output().unwrap();

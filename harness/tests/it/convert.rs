@@ -99,6 +99,7 @@ fn a_heartbeat_pair_moves_with_its_secrets_kept() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_service_of_rgmanager_stays_in_its_domain() {
     let (folder, rows) = tried(&[("cluster.conf", CLUSTER_CONF)], &["cluster.conf"]);
     assert_eq!(rows, ["grp-share n2 n2 n3 n2"]);

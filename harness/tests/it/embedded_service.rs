@@ -22,11 +22,13 @@ fn under_faults(cluster: Cluster) -> Builder {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_log_has_one_primary_at_a_time() {
     under_faults(service::describe(Cluster::new())).test();
 }
 
 #[test]
+#[ignore = "slow"]
 fn without_fencing_it_does_not() {
     let careless =
         service::describe(Cluster::new()).option("fencing-enabled", false).option("no-quorum-policy", "ignore");

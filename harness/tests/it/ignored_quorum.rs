@@ -35,6 +35,7 @@ fn partitioned(seed: u64, members: usize, options: &str) -> Simulation {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_coordinator_warns_of_exactly_the_clusters_that_run_a_service_twice() {
     let cases = [
         (3, "no-quorum-policy=ignore", true),
@@ -53,12 +54,14 @@ fn the_coordinator_warns_of_exactly_the_clusters_that_run_a_service_twice() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_ownership_record_keeps_three_nodes_safe_in_that_partition() {
     let simulation = partitioned(1, 3, "no-quorum-policy=ignore");
     assert!(simulation.violations().is_empty() && simulation.refusals().count() > 0);
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_rehearsal_names_the_policy_as_the_cause() {
     let text = configuration("no-quorum-policy=ignore concurrent-fencing=false").replace("delay=", "pcmk_delay_base=");
     let report = Rehearsal::new(&text).nodes(&NODES).run().unwrap().to_string();

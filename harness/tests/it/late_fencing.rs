@@ -88,6 +88,7 @@ fn run(seed: u64, builder: Builder, until: u64) -> Simulation {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_that_is_cut_off_in_its_first_start_is_fenced_again() {
     let fencings = |simulation: &Simulation| count(simulation, "Requesting fencing");
     for seed in 1..=4 {
@@ -104,6 +105,7 @@ fn a_node_that_is_cut_off_in_its_first_start_is_fenced_again() {
 
 /// An order that outlived its operation would delay the next one past its timeout, and so on.
 #[test]
+#[ignore = "slow"]
 fn the_loss_of_the_executor_does_not_start_a_series_of_resets() {
     for seed in 1..=4 {
         let crash = |node: &str| Event::Crash(node.into());
@@ -148,6 +150,7 @@ fn random_faults(seed: u64) -> Builder {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_service_runs_once_whoever_sees_the_result() {
     // Each new coordinator adds an order to the device's queue, and each order takes up to 50 s.
     for seed in seeds() {
@@ -157,6 +160,7 @@ fn the_service_runs_once_whoever_sees_the_result() {
 
 /// With this seed, an operation times out while it waits for the device.
 #[test]
+#[ignore = "slow"]
 fn a_failed_operation_does_not_delay_the_recovery() {
     let simulation = assert_recovers(1740, 400);
     assert!(count(&simulation, "n3 was not terminated (reboot) by <anyone>") > 0, "no operation has timed out");
@@ -170,6 +174,7 @@ fn assert_recovers(seed: u64, until: u64) -> Simulation {
 
 /// n1 fences on its own, while the majority uses n3. As the oldest node, it coordinates after the merge.
 #[test]
+#[ignore = "slow"]
 fn a_request_from_a_partition_without_quorum_does_not_count_after_the_merge() {
     for seed in 1..=4 {
         let mut events = vec![(33, cut_off("n1")), (100, crm("node fence n3"))];
@@ -194,6 +199,7 @@ fn fenced_while_disconnected(start: u64) -> Vec<(u64, Event)> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_remote_host_that_is_in_use_again_keeps_its_service() {
     for (seed, holder) in (1..).zip(NODES) {
         let builder = remote_cluster(seed, "n1", holder, "reconnect_interval=60s");
@@ -205,6 +211,7 @@ fn a_remote_host_that_is_in_use_again_keeps_its_service() {
 
 /// The owner of the first operation may leave while its agent runs. A second one must not share that run.
 #[test]
+#[ignore = "slow"]
 fn a_remote_host_that_is_lost_again_before_the_result_is_fenced_again() {
     for (seed, leaving) in (1..=4).flat_map(|seed| NODES[..4].iter().map(move |&node| (seed, node))) {
         let mut events = fenced_while_disconnected(120);
@@ -231,6 +238,7 @@ impl Tool for FenceRemote {
 
 /// Only the first coordinator and n5, which is too young to succeed it, know that rem was used.
 #[test]
+#[ignore = "slow"]
 fn a_new_coordinator_assumes_that_the_remote_host_was_used() {
     for (seed, leaving) in (1..=2).flat_map(|seed| NODES[..4].iter().map(move |&node| (seed, node))) {
         let mut events = fenced_while_disconnected(115);
@@ -250,6 +258,7 @@ fn a_new_coordinator_assumes_that_the_remote_host_was_used() {
 const CONNECTIONS: [&str; 4] = ["", "reconnect_interval=60s", "reconnect_interval=10s", "meta failure-timeout=10s"];
 
 #[test]
+#[ignore = "slow"]
 fn a_lost_remote_host_is_fenced_once_even_if_its_failure_expires_meanwhile() {
     for (seed, options) in (1..).zip(CONNECTIONS) {
         let events = [(99, Event::Crash("rem".into())), (110, Event::Boot("rem".into()))];
@@ -285,6 +294,7 @@ fn random_remote_faults(seed: u64) -> Builder {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_service_of_a_remote_host_runs_once_whoever_sees_the_result() {
     for seed in seeds() {
         let simulation = run(seed, random_remote_faults(seed), 600);

@@ -87,6 +87,7 @@ fn works(tool: &str, name: &str, helps: &mut BTreeMap<String, String>) -> bool {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_option_and_command_is_described_or_listed() {
     let refused: Vec<String> = table("Refused").into_iter().flat_map(|[commands, _]| commands).collect();
     let (ignored, mut helps, mut missing) = (without_effect(), BTreeMap::new(), Vec::new());

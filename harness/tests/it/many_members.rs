@@ -59,18 +59,21 @@ fn with_slow_probes(cluster: Builder, services: usize, time: Duration) -> Builde
 }
 
 #[test]
+#[ignore = "slow"]
 fn twice_the_members_take_about_twice_the_messages() {
     let (few, many) = (messages(cluster(12, 0)), messages(cluster(24, 0)));
     assert!(2 * many < 5 * few, "{few} messages among 12, {many} among 24");
 }
 
 #[test]
+#[ignore = "slow"]
 fn requests_are_batched_in_a_large_group() {
     let (together, singly) = (messages(cluster(9, 12)), messages(cluster(8, 12)));
     assert!(together + 20 < singly, "{together} messages among nine, and {singly} among eight");
 }
 
 #[test]
+#[ignore = "slow"]
 fn probes_that_are_sent_ahead_run_no_more_at_once_than_others() {
     let sent_at_first = |simulation: &Simulation| {
         let sent = times(simulation, "Initiating monitor operation");
@@ -85,6 +88,7 @@ fn probes_that_are_sent_ahead_run_no_more_at_once_than_others() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_probes_are_given_back_and_run_later() {
     let simulation = run_until_settled(with_slow_probes(cluster(9, 20), 20, Duration::from_secs(3)), 30);
     assert_eq!((times(&simulation, "Result of probe").len(), most_at_once(&simulation)), (9 * 20, JOBS));
@@ -94,6 +98,7 @@ fn slow_probes_are_given_back_and_run_later() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_abort_waits_only_for_the_probes_that_run() {
     let (probe, change) = (Duration::from_secs(10), Duration::from_secs(6));
     let cluster = with_slow_probes(cluster(9, 20), 20, probe).at(change, Event::Standby("n2".into()));

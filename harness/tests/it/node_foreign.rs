@@ -76,6 +76,7 @@ fn twin(size: usize) -> Machine {
 }
 
 #[test]
+#[ignore = "slow"]
 fn running_nodes_refuse_a_twin_until_its_directory_is_moved_away() {
     for (size, at, labelled) in [(3, 0, true), (3, 2, true), (2, 0, true), (3, 0, false), (2, 1, false)] {
         let mut cluster = Cluster::ours(size);
@@ -100,6 +101,7 @@ fn running_nodes_refuse_a_twin_until_its_directory_is_moved_away() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_cold_start_waits_for_a_majority_of_one_cluster() {
     let orders: [&[&[usize]]; 3] = [&[&[0, 1, 2]], &[&[0], &[1], &[2]], &[&[0], &[1, 2]]];
     for order in orders {

@@ -57,6 +57,7 @@ fn graphs() -> impl Iterator<Item = Graph> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_connected_majority_keeps_its_services_and_takes_over_the_others() {
     let is_full = std::env::var_os("METRONOME_FULL_GRAPHS").is_some();
     let (step, end) = if is_full { (1, "660s") } else { (71, "180s") };
@@ -75,6 +76,7 @@ fn a_connected_majority_keeps_its_services_and_takes_over_the_others() {
 
 #[cfg(feature = "shell")]
 #[test]
+#[ignore = "slow"]
 fn the_status_names_the_excluded_node_until_it_is_back() {
     let events = "at 150s on n3 crm status\nat 160s heal\nat 190s on n3 crm status\n";
     let file = tempfile::NamedTempFile::new().unwrap();

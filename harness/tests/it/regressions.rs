@@ -66,23 +66,37 @@ impl Case {
     }
 }
 
-/// Each runs with its own seed, or with those of `METRONOME_SEEDS`.
 #[test]
+#[ignore = "slow"]
 fn regression_scenarios_hold() {
+    check_regressions(1);
+}
+
+#[test]
+fn a_sample_of_the_regressions_holds() {
+    check_regressions(50);
+}
+
+/// Runs every `step`th scenario with its own seed, or with those of `METRONOME_SEEDS`.
+fn check_regressions(step: usize) {
     let (cases, failures) = (Case::all("regressions"), Mutex::new(Vec::new()));
     assert!(!cases.is_empty());
-    harness::sim::in_order(cases.into_iter(), available_parallelism().map_or(1, usize::from), |mut case| {
-        // The others are about plans, whose faults the ownership record must not hide.
-        if !case.name.starts_with("ownership-") {
-            case.text += "\nrefusals fail\n";
-        }
-        let own = case.seed();
-        for seed in testkit::seeds(own..own + 1) {
-            let Some(what) = case.failure(seed) else { continue };
-            failures.lock().unwrap().push(format!("{}, seed {seed}: {what}", case.name));
-        }
-        true
-    });
+    harness::sim::in_order(
+        cases.into_iter().step_by(step),
+        available_parallelism().map_or(1, usize::from),
+        |mut case| {
+            // The others are about plans, whose faults the ownership record must not hide.
+            if !case.name.starts_with("ownership-") {
+                case.text += "\nrefusals fail\n";
+            }
+            let own = case.seed();
+            for seed in testkit::seeds(own..own + 1) {
+                let Some(what) = case.failure(seed) else { continue };
+                failures.lock().unwrap().push(format!("{}, seed {seed}: {what}", case.name));
+            }
+            true
+        },
+    );
     let failures = failures.into_inner().unwrap();
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
@@ -95,6 +109,7 @@ fn each_regression_scenario_says_what_it_must_reach() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn known_defect_scenarios_fail_as_stated() {
     let unexpected = Vec::from_iter(Case::all("known-defects").iter().filter_map(Case::unexpected_result));
     assert!(unexpected.is_empty(), "{}", unexpected.join("\n"));

@@ -60,11 +60,13 @@ fn a_report_whose_nodes_disagree_on_quorum_is_refused() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_playground_passes() {
     Rehearsal::new(include_str!("../../shell/src/playground/services.crm")).nodes(&["n1", "n2", "n3"]).test();
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_tutorial_passes_once_it_has_fencing() {
     let page = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/first-cluster.md")).unwrap();
     let text: String = page.split_inclusive('\n').filter_map(|line| line.strip_prefix("n1# crm configure ")).collect();

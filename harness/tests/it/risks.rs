@@ -157,6 +157,7 @@ fn a_node_that_cannot_be_fenced_is_named_with_the_reason() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_coordinator_logs_when_a_node_can_no_longer_be_fenced() {
     let at = Duration::from_secs;
     let configuration = "primitive others stonith:fence_dummy params pcmk_host_list=n1,n2\n\

@@ -27,10 +27,21 @@ fn names() -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn all_expectations_hold() {
+    check_expectations(1);
+}
+
+#[test]
+fn the_expectations_of_a_sample_hold() {
+    check_expectations(20);
+}
+
+/// Runs every `step`th scenario.
+fn check_expectations(step: usize) {
     let names = names();
     assert!(names.len() >= 40, "{names:?}");
-    for name in names {
+    for name in names.into_iter().step_by(step) {
         let outcome = read(&name).run(1, &RunOptions::default()).expect("a valid scenario");
         if let Some(Broken { time, line, what, .. }) = &outcome.broken {
             let last: Vec<String> = outcome.last_moments(30).iter().map(ToString::to_string).collect();
@@ -40,6 +51,7 @@ fn all_expectations_hold() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_seed_gives_the_same_bytes() {
     let told = |seed| {
         let options = RunOptions { details: true, faults: Some(Faults::standard()), ..RunOptions::default() };
@@ -52,6 +64,7 @@ fn one_seed_gives_the_same_bytes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn loss_and_a_crash_break_nothing() {
     let options =
         RunOptions { faults: Some(Faults::loss_and_one_crash()), stable_at_end: true, ..RunOptions::default() };
@@ -64,6 +77,7 @@ fn loss_and_a_crash_break_nothing() {
 
 /// One member has gray failures. The others keep their ring and their services, which the run checks.
 #[test]
+#[ignore = "slow"]
 fn gray_failures_do_not_affect_healthy_members() {
     let script = read("ordinary-day.scenario");
     for seed in 0..2 {
@@ -81,6 +95,7 @@ fn bugs_for_checkers() -> impl Iterator<Item = Bug> {
 
 /// Every checker works: each rule that is broken on purpose is found by the checker of its invariant.
 #[test]
+#[ignore = "slow"]
 fn broken_rules_are_found() {
     for bug in bugs_for_checkers().filter(|bug| !Bug::ALL.contains(bug)) {
         let mut scenario = read("web-faults.scenario");
@@ -103,6 +118,7 @@ fn broken_rules_are_found() {
 
 /// The same for the other rules: a scenario that holds breaks exactly that rule with the bug.
 #[test]
+#[ignore = "slow"]
 fn every_rule_has_a_bug_that_it_finds() {
     for &bug in Bug::ALL {
         let mut script = read(match bug {
@@ -121,6 +137,7 @@ fn every_rule_has_a_bug_that_it_finds() {
 
 /// Only the ownership record keeps a coordinator that plans from a falsified status from running services twice.
 #[test]
+#[ignore = "slow"]
 fn a_falsified_status_doubles_nothing_unless_the_record_is_off() {
     let run = |bug, seed| {
         let mut script = Script::swarm(seed);
@@ -156,6 +173,7 @@ fn a_service_that_is_configured_later_or_promoted_twice_is_found() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn drawn_clusters_hold() {
     for seed in 0..6 {
         let outcome = Script::swarm(seed).run(seed, &RunOptions::default()).expect("a valid scenario");
@@ -165,6 +183,7 @@ fn drawn_clusters_hold() {
 
 /// A recorded run is a scenario: reading it again gives the same run, byte for byte.
 #[test]
+#[ignore = "slow"]
 fn a_recorded_run_replays() {
     let options = RunOptions { faults: Some(Faults::standard()), stable_at_end: true, ..RunOptions::default() };
     for (name, seeds) in

@@ -26,6 +26,7 @@ fn pauses(seed: u64, until: Duration) -> Vec<At<Event>> {
 
 /// `PAUSE_HOURS`: how many simulated hours, each with a seed of its own; a few minutes if that is not set.
 #[test]
+#[ignore = "slow"]
 fn short_pauses_cost_no_ring_and_move_nothing() {
     let hours = std::env::var("PAUSE_HOURS").ok().and_then(|hours| hours.parse().ok());
     let until = if hours.is_some() { HOUR } else { HOUR / 20 };

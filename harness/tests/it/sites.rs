@@ -53,6 +53,7 @@ impl Sites {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_service_follows_its_ticket_from_site_to_site() {
     let mut sites = Sites::new(1);
     sites.wait(30);

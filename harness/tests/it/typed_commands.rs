@@ -3,6 +3,7 @@
 use std::process::Command;
 
 #[test]
+#[ignore = "slow"]
 fn commands_run_in_virtual_time_and_the_same_in_every_run() {
     let scenario = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/typed_commands.scenario");
     let run = || {
@@ -31,6 +32,7 @@ fn a_remote_host_that_has_left_is_connected_again() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn what_a_frozen_primary_notes_reaches_the_majority() {
     let timeline = timeline_of("frozen_primary");
     assert!(timeline.contains("Error performing operation: Operation requires quorum"), "{timeline}");

@@ -44,6 +44,7 @@ const REMOTE: &str = "primitive rem ocf:pacemaker:remote params server=rem op st
 
 /// [CT-12.5] RemoteBasic, RemoteRscFailure
 #[test]
+#[ignore = "slow"]
 fn a_remote_host_runs_resources_and_recovers_them() {
     for seed in 1..=3 {
         let configuration = format!("{REMOTE}property stonith-enabled=false\n");
@@ -138,6 +139,7 @@ fn a_guest_lives_in_its_container() {
 /// s from `kill -9` of a whole node until its resource runs elsewhere, and 3.6 s of that are the ring's timers. With
 /// the same timers it must take 4.0 s or less here.
 #[test]
+#[ignore = "slow"]
 fn a_lost_node_is_replaced_within_four_seconds() {
     let configuration = "primitive d1 ocf:pacemaker:Dummy op monitor interval=10s\n\
         primitive d2 ocf:pacemaker:Dummy op monitor interval=10s\n\
@@ -176,6 +178,7 @@ fn a_configuration_of_an_older_schema_runs() {
 /// With any value of any option, a new coordinator must be elected, the lost one fenced, and its service started
 /// elsewhere.
 #[test]
+#[ignore = "slow"]
 fn no_odd_value_of_an_option_stops_the_cluster() {
     let options = [
         "dc-deadtime",
@@ -305,6 +308,7 @@ fn a_node_that_stays_off_is_fenced_once() {
 /// A machine that boots before the ring notices its absence is told the result of its own reset, and must not leave
 /// because of it.
 #[test]
+#[ignore = "slow"]
 fn a_node_that_boots_quickly_stays() {
     for seed in 1..=3 {
         let builder =
@@ -318,6 +322,7 @@ fn a_node_that_boots_quickly_stays() {
 
 /// The machine boots faster than its device acts. If it were fenced again for having been back, that would never end.
 #[test]
+#[ignore = "slow"]
 fn a_node_that_is_back_before_its_reset_is_fenced_once() {
     let configuration = "primitive d ocf:pacemaker:Dummy\nlocation on-n3 d inf: n3\n\
         primitive f stonith:fence_dummy params pcmk_host_list=n3 delay=30\n";

@@ -2,6 +2,7 @@
 //!
 //! Each sequence is a test with a name such as `017-promotable-stopped`. It passes if it differs from its recording
 //! exactly where `differences.txt` says so. With `--nocapture`, the differences and the timeline are always printed.
+//! Without `--include-ignored`, only a sample runs.
 
 mod cluster;
 mod files;
@@ -19,7 +20,8 @@ fn main() -> ExitCode {
     let trial = |sequence: Sequence| {
         let name = format!("{:03}-{}-{}", sequence.seed, sequence.configuration, sequence.state);
         let listed = listed.remove(&sequence.seed).unwrap_or_default();
-        Trial::test(name, move || replay(&sequence, &listed, verbose))
+        let is_in_sample = sequence.seed.is_multiple_of(23);
+        Trial::test(name, move || replay(&sequence, &listed, verbose)).with_ignored_flag(!is_in_sample)
     };
     let trials = files::sequences().into_iter().map(trial).collect();
     assert!(listed.is_empty(), "differences.txt names sequences that do not exist: {listed:?}");

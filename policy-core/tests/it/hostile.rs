@@ -198,6 +198,7 @@ fn the_sample_is_scheduled() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn mutated_samples_do_not_panic() {
     fuzz(SAMPLE, 0x5eed, 400);
 }

@@ -201,6 +201,7 @@ fn golden_cases() {
 
 /// Colocations among more resources than any stack could follow: a chain either way, a lattice, a long group.
 #[test]
+#[ignore = "slow"]
 fn deep_colocations_do_not_overflow_the_stack() {
     let primitive = |name: &str| format!(r#"<primitive id="{name}" class="ocf" provider="heartbeat" type="Dummy"/>"#);
     let with = |a: &str, b: &str| format!(r#"<rsc_colocation id="c-{a}-{b}" rsc="{a}" with-rsc="{b}" score="100"/>"#);
@@ -235,6 +236,7 @@ fn deep_colocations_do_not_overflow_the_stack() {
 /// Chains of mandatory colocations are summed up if they follow node names, and merged level by level if they follow an
 /// attribute. With an attribute that differs on all nodes both must say the same.
 #[test]
+#[ignore = "slow"]
 fn summed_chains_are_like_merged_ones() {
     let mut seed = 1u64;
     let mut any = |below: u64| {

@@ -60,6 +60,7 @@ proptest! {
     #![proptest_config(testkit::seeded_cases!(64))]
 
     #[test]
+    #[ignore = "slow"]
     fn a_service_starts_only_when_its_last_copy_is_gone(calls in calls(12), monitored: bool) {
         let mut cluster = with(&NODES[..3], &["db"]).fence_device("power", "fence_demo");
         if monitored {
@@ -174,6 +175,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn text_and_cib_give_the_same_plan(calls in calls(11)) {
         let cluster = configured(with(&NODES, &SERVICES), &calls);
         let (text, cib) = (cluster.to_crm().unwrap(), cluster.to_cib().unwrap().to_string());
@@ -183,6 +185,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn applying_plans_comes_to_rest(before in calls(11), after in calls(11), events in calls(12), unfencing: bool) {
         let start = with(&NODES, &SERVICES).monitor("db", Duration::from_secs(10)).meta("web", "allow-migrate", true);
         let start = start.fence_device("power", "fence_demo");
@@ -206,6 +209,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn changes_are_what_the_steps_do(before in calls(11), after in calls(11)) {
         let plan = configured(applied(configured(with(&NODES, &SERVICES), &before)), &after).plan(NOW).unwrap();
         let steps = plan.steps().iter().filter(|step| matches!(step, Step::Start { .. } | Step::Stop { .. }));

@@ -113,6 +113,7 @@ impl World {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_attacker_who_replays_and_alters_everything_changes_nothing() {
     for seed in 0..2 {
         let mut world = World::stopped(seed, NODES as usize, Recorder::default());

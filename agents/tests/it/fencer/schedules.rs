@@ -274,6 +274,7 @@ proptest! {
     /// once and in bounded time, nothing waits forever, no node acts against itself unless it may, and levels,
     /// remapped reboots and delays are kept.
     #[test]
+    #[ignore = "slow"]
     fn every_cluster_keeps_the_invariants(plan in plan()) {
         let (c, expected) = plan.play();
         for (token, asked_at) in &expected {

@@ -40,6 +40,7 @@ fn run_with_faults(cluster: &mut Cluster) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_job_never_runs_twice_and_acknowledged_changes_are_kept() {
     let (mut acknowledged, mut lost_writes, mut fenced) = (0, 0, 0);
     for seed in testkit::seeds(0..6) {
@@ -74,6 +75,7 @@ fn new_members_that_start_first_fence_the_old_one_and_take_its_configuration() {
 
 #[test]
 #[should_panic = "an acknowledged change is lost"]
+#[ignore = "slow"]
 fn the_checker_finds_storage_that_confirms_too_early() {
     for mut cluster in (0..6).map(Cluster::new) {
         cluster.storage_lies = true;

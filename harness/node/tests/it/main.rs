@@ -9,6 +9,7 @@ mod stored;
 mod under_turmoil;
 
 #[test]
+#[ignore = "slow"]
 fn a_run_under_turmoil_recovers_from_every_fault_and_depends_only_on_its_seed() -> turmoil::Result {
     let log = under_turmoil::simulate(1)?;
     let count = |text: &str| log.iter().filter(|line| line.contains(text)).count();

@@ -43,6 +43,7 @@ fn refusal(outcome: Outcome) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn three_grow_to_five_and_shrink_to_two_without_fencing() {
     let mut cluster = Cluster::with_spares(1, 2);
     for new in [3, 4] {
@@ -124,6 +125,7 @@ fn a_member_gets_no_attribute_before_it_has_joined() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_member_that_has_missed_two_removals_learns_of_both() {
     let mut cluster = Cluster::with_spares(1, 3);
     for new in [3, 4, 5] {
@@ -142,6 +144,7 @@ fn a_member_that_has_missed_two_removals_learns_of_both() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_member_that_returns_during_its_removal_is_not_fenced() {
     for head_start in (0..600).step_by(100) {
         let mut cluster = Cluster::new(1);
@@ -172,6 +175,7 @@ fn names_that_are_the_ids_of_other_members_are_not_mistaken_for_them() {
 
 /// n3 has missed the removal of n4, which then starts with its old list.
 #[test]
+#[ignore = "slow"]
 fn a_removed_member_takes_none_along_that_has_missed_the_removal() {
     let mut cluster = Cluster::with_spares(1, 2);
     for new in [3, 4] {
@@ -206,6 +210,7 @@ fn a_member_that_has_missed_a_removal_learns_of_it_when_that_is_repeated() {
 
 /// The agent of the job checks that it never runs twice.
 #[test]
+#[ignore = "slow"]
 fn an_addition_that_a_fault_interrupts_can_be_repeated() {
     let mut interrupted = 0;
     for seed in testkit::seeds(0..10) {

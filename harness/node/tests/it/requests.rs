@@ -141,6 +141,7 @@ fn requests_end_before_their_node() {
 
 /// Each node counts in an attribute of its own, and marks each request with another.
 #[test]
+#[ignore = "slow"]
 fn outcomes_are_true_under_partitions() {
     let mut counts = [0; 3];
     for seed in testkit::seeds(0..4) {

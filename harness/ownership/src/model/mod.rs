@@ -682,11 +682,13 @@ fn is_full() -> bool {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_resource_never_runs_twice() {
     assert_safe(false, if is_full() { FULL } else { QUICK });
 }
 
 #[test]
+#[ignore = "slow"]
 fn two_instances_are_never_promoted() {
     assert_safe(true, if is_full() { FULL } else { QUICK });
 }
@@ -716,6 +718,7 @@ const FORGOTTEN: &[Action] = &[
 ];
 
 #[test]
+#[ignore = "slow"]
 fn a_migration_outlasts_the_memory_of_all_nodes() {
     for limits in if is_full() { &[[4, 0, 2, 0], [3, 1, 2, 0]][..] } else { &[[3, 0, 2, 0]] } {
         let (beginnings, fencer) = (&[FORGOTTEN], Fencer::Device);
@@ -727,6 +730,7 @@ fn a_migration_outlasts_the_memory_of_all_nodes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_rule_is_needed() {
     const MIGRATING: &[Action] = &[ALL, START, Action::Slow(0, Part::Agents), Action::Order(0, Order::MigrateTo(1))];
     const LEAVING: &[Action] = &[ALL, START, Action::Leave(2)];

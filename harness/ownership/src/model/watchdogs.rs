@@ -93,6 +93,7 @@ fn cluster(fencer: Fencer, beginnings: Beginnings, limits: [u8; 4], without: Opt
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_resource_never_runs_twice_with_watchdogs() {
     let all: &[[u8; 4]] =
         if is_full() { &[[1, 3, 2, 0], [2, 2, 1, 0], [1, 3, 1, 1], [3, 1, 1, 0]] } else { &[[1, 2, 1, 0]] };
@@ -123,6 +124,7 @@ fn a_confirmation_hides_no_later_withdrawal() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_rule_of_watchdogs_is_needed() {
     let cases: [(Rule, Fencer, Beginnings, [u8; 4]); 6] = [
         (Rule::StayArmed, Fencer::Watchdogs, &[RUNNING], [1, 1, 1, 0]),

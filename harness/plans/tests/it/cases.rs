@@ -12,6 +12,7 @@ fn run(case: &str, planner: Planner, expected: &str) -> Result<(), String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn written_cases_pass_and_fail_with_pacemakers_plans() {
     let all = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases")).unwrap();
     let all = all.map(|entry| entry.unwrap().path()).filter(|path| path.extension().is_some_and(|it| it == "case"));

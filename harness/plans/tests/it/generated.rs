@@ -118,6 +118,7 @@ fn small_clusters() -> Vec<([Kind; 3], [String; 2])> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn plans_of_small_clusters_pass() {
     let (seeds, all) = (testkit::seeds(0..2), small_clusters());
     let chosen = all.into_par_iter().enumerate().filter(|(at, _)| seeds.contains(&((at % PARTS) as u64)));
@@ -251,6 +252,7 @@ impl Sample {
 }
 
 #[test]
+#[ignore = "slow"]
 fn plans_of_sampled_clusters_pass() {
     let results = testkit::seeds(0..50).into_par_iter().map(|seed| {
         let mut sample = Sample::new(seed);

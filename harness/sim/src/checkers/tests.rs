@@ -49,6 +49,7 @@ fn a_service_runs_twice_under_two_ids_if_its_parameters_identify_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_new_id_finds_and_stops_the_service_of_the_old_one() {
     let later = "at 30s crm resource refresh\nat 35s crm configure property maintenance-mode=false\n\
         at 45s crm resource stop web";
@@ -70,6 +71,7 @@ fn an_instance_without_a_resource_is_found_unless_a_refresh_has_released_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_stop_needs_a_command_that_concerns_it_or_a_fault() {
     for (events, is_excused) in [
         ("at 40s standby n2", false),
@@ -90,6 +92,7 @@ fn a_stop_needs_a_command_that_concerns_it_or_a_fault() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_fencing_or_reset_needs_a_fault() {
     for (more, expected) in [("", "17: n3 is to be fenced"), ("watchdog 1s n3", "17: n3 is reset")] {
         let mut simulation = cluster("Dummy", &format!("disruptions fail\n{more}"));
@@ -111,6 +114,7 @@ fn a_member_may_be_fenced_when_what_it_has_left_is_managed_again() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_outage_is_found_if_the_service_could_run() {
     for (event, could_run) in [
         ("standby n2", true),

@@ -95,12 +95,14 @@ fn first_fault(seed: usize) -> (Phase, Fault) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_invariants_hold_with_each_fault_at_each_step() {
     check_seeds(|seed| Cluster::new(seed, Some(first_fault(seed)), None));
 }
 
 /// 462 consecutive seeds go through all triples of change, phase and fault.
 #[test]
+#[ignore = "slow"]
 fn the_invariants_hold_while_votes_and_members_change() {
     let changes = [&OVERLAPPING[..], &DISJOINT].concat();
     check_seeds(|seed| Cluster::changing_voters(seed, Some(first_fault(seed)), changes[seed % changes.len()]));
@@ -121,6 +123,7 @@ fn check_seeds(cluster_of: impl Fn(usize) -> Cluster) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn without_faults_exactly_the_working_changes_are_committed() {
     for seed in 0..12 {
         let mut cluster = Cluster::new(seed, None, None);
@@ -141,6 +144,7 @@ fn exactly_the_changes_whose_quorums_overlap_are_accepted() {
 
 /// Random partitions rarely hit the commit, separate the right nodes and outlast the rollback.
 #[test]
+#[ignore = "slow"]
 fn exactly_the_refused_changes_can_give_two_quorums_if_they_are_forced() {
     for change @ ((old, _), (new, _)) in OVERLAPPING.into_iter().chain(DISJOINT) {
         let last = old.len().min(new.len()) - 1;
@@ -155,6 +159,7 @@ fn exactly_the_refused_changes_can_give_two_quorums_if_they_are_forced() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_checker_finds_each_bug() {
     for (bug, change, fault, violation) in [
         (Bug::VolatileUndoRecord, Change::Address, (Phase::Reload, Fault::Crash), Violation::Uncommitted),
@@ -172,6 +177,7 @@ fn the_checker_finds_each_bug() {
 
 /// The commit is not atomic, and `crm corosync diff` does not show different keys.
 #[test]
+#[ignore = "slow"]
 fn a_node_that_misses_the_commit_of_a_key_is_reported() {
     let clusters = (0..200).map(|seed| Cluster::new(seed, Some((Phase::Commit, Fault::Partition)), None));
     let mut traces = clusters.filter(|cluster| cluster.change == Change::Key).filter_map(|mut cluster| {

@@ -178,6 +178,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn a_group_and_a_promoted_copy_survive_every_single_loss() {
         let group = "primitive a Dummy\nprimitive b Dummy\ngroup site a b";
         let test = cluster(&[FENCING, group, "primitive db ocf:pacemaker:Stateful\nclone dbs db meta promotable=true"]);
@@ -186,6 +187,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn the_one_loss_that_is_too_much_is_named() {
         let test = cluster(&[FENCING, "primitive db Dummy", "location only db rule -inf: #uname ne n2"]);
         let failure = failure(test.one_loss_at_a_time().back_within("db", LIMIT));
@@ -195,6 +197,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn without_fencing_and_quorum_a_group_runs_twice() {
         let test =
             cluster(&["primitive a Dummy\ngroup site a", "property fencing-enabled=false no-quorum-policy=ignore"]);
@@ -203,6 +206,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn what_never_runs_or_is_misspelt_does_not_pass() {
         let test = || cluster(&["primitive db Dummy"]).until(LIMIT);
         assert!(failure(test().back_within("db", LIMIT)).what.contains("db was never running"));

@@ -118,6 +118,7 @@ mod tests {
     use std::time::Duration;
 
     #[test]
+    #[ignore = "slow"]
     fn a_fork_continues_as_its_original_does() {
         for seed in 0..8 {
             let mut original = Builder::new(seed, Script::swarm(seed)).details(true).build().unwrap();

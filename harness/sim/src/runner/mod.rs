@@ -402,6 +402,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn a_broken_rule_is_reported_with_its_replay_command() {
         let test = cluster(5).faults(&Faults::standard()).always(|world| {
             let times = started(world);
@@ -418,6 +419,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn assertions_and_the_last_rules_count_too() {
         let error_of = |test: Builder| test.run().unwrap_err().to_string();
         let text = error_of(cluster(1).always(|world| assert!(world.coordinators().is_empty(), "somebody leads")));

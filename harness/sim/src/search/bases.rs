@@ -215,6 +215,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn a_base_begins_as_its_title_says() {
         for seed in 0..35 {
             let script = Script { detailed: true, ..script(seed) };

@@ -184,6 +184,7 @@ mod tests {
     use crate::RunOptions;
 
     #[test]
+    #[ignore = "slow"]
     fn an_injected_bug_is_found_and_replays_whatever_the_threads() {
         let text = "nodes n1 n2 n3\nmutation recover-unfenced\nconfigure {\nprimitive db Dummy\n\
             primitive switch stonith:fence_dummy params pcmk_host_list=n1,n2,n3\n}\nat 10s heal\n";

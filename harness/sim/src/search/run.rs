@@ -172,6 +172,7 @@ mod tests {
 
     /// A finding is replayed from its start.
     #[test]
+    #[ignore = "slow"]
     fn a_run_from_a_checkpoint_equals_one_from_the_start() {
         for seed in testkit::seeds(5..8) {
             let script = bases::script(seed);

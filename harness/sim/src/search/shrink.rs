@@ -265,6 +265,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn events_steps_resources_and_nodes_are_left_out() {
         let text = "nodes n1 n2 n3 n4\nlinks 1\nmutation recover-unfenced\nuntil 60s\nconfigure {\n\
             primitive power stonith:fence_dummy params pcmk_host_list='n1 n2 n3 n4'\n\

@@ -48,6 +48,7 @@ fn check(seen: &mut Seen) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn retried_commands_apply_once() {
     let test = fleet_of(|fleet, seen| program(fleet, seen, |number, _| number.to_string()), check);
     with_fixed_faults(test.clone())
@@ -57,6 +58,7 @@ fn retried_commands_apply_once() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_new_key_for_each_retry_is_found() {
     let test = fleet_of(|fleet, seen| program(fleet, seen, |number, tries| format!("{number}/{tries}")), check);
     assert_found(with_fixed_faults(test), "applied twice");

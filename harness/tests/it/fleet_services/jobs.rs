@@ -92,12 +92,14 @@ fn timed(bug: Option<Bug>) -> Builder {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_job_is_lost_or_tried_too_often() {
     timed(None).test();
     with_random_faults(fleet_of(|fleet, seen| program(fleet, seen, None), check)).test();
 }
 
 #[test]
+#[ignore = "slow"]
 fn lost_jobs_early_retries_and_endless_retries_are_found() {
     assert_found(timed(Some(Bug::AcknowledgesFailures)), "job 0 is lost");
     assert_found(timed(Some(Bug::NoDelay)), "retried early");

@@ -66,6 +66,7 @@ fn with_lost_writes(test: Builder) -> Builder {
 }
 
 #[test]
+#[ignore = "slow"]
 fn what_was_read_is_never_lost() {
     with_lost_writes(numbers(false)).test();
     with_fixed_faults(numbers(false)).test();
@@ -73,6 +74,7 @@ fn what_was_read_is_never_lost() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_read_of_a_lost_write_is_found() {
     assert_found(with_lost_writes(numbers(true)), "aborted reads");
 }

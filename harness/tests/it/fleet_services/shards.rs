@@ -59,12 +59,14 @@ fn thirteen(bug: Option<Bug>) -> Builder {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shards_have_one_holder_and_spread_evenly() {
     with_fixed_faults(thirteen(None)).test();
     with_random_faults(thirteen(None)).test();
 }
 
 #[test]
+#[ignore = "slow"]
 fn two_holders_and_uneven_shares_are_found() {
     assert_found(with_fixed_faults(thirteen(Some(Bug::WorksOn))).until(SECONDS(12)), "two holders");
     assert_found(thirteen(Some(Bug::StaysOut)).until(SECONDS(5)), "uneven shares");

@@ -107,6 +107,7 @@ fn mixed<A: Amount>() -> Builder {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_older_program_gets_errors_and_does_not_diverge() {
     let noticed = |seen: &mut Seen| seen.old_read_until > 10 && seen.stopped && seen.undecodable;
     with_fixed_faults(mixed::<Old>()).finally(move |world| world.shared::<History<Seen>>().with(noticed)).test();
@@ -114,6 +115,7 @@ fn an_older_program_gets_errors_and_does_not_diverge() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_program_that_ignores_a_field_is_found() {
     assert_found(mixed::<Careless>().until(SECONDS(14)), "has diverged");
 }

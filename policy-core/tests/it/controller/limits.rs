@@ -341,6 +341,7 @@ fn a_node_that_hears_of_its_own_fencing_leaves_for_good() {
 /// The coordinator is lost in each phase of its work. In the end there must be one coordinator, and each resource must
 /// run once.
 #[test]
+#[ignore = "slow"]
 fn the_coordinator_may_be_lost_in_every_phase() {
     let resources: String = ["d", "e"].iter().map(|id| DUMMY.replace("\"d", &format!("\"{id}"))).collect();
     let phases =

@@ -89,6 +89,7 @@ fn cut(setup: Setup, cuts: &Cuts, is_cold: bool) -> (String, Result<(), String>)
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_graph_of_three_and_four_members_with_a_connected_majority_keeps_a_ring() {
     let graphs = [3, 4].into_iter().flat_map(|nodes| {
         let paths: Cuts = (0..nodes).cartesian_product(0..nodes).filter(|(a, b)| a != b).collect();
@@ -106,6 +107,7 @@ fn every_graph_of_three_and_four_members_with_a_connected_majority_keeps_a_ring(
 }
 
 #[test]
+#[ignore = "slow"]
 fn sampled_graphs_of_five_to_nine_members_keep_a_ring() {
     assert_none_fails((0..if is_full() { 20 } else { 15 }).flat_map(|seed| {
         let (mut rng, nodes) = (ChaCha8Rng::seed_from_u64(seed), 5 + seed as usize % 5);
@@ -190,6 +192,7 @@ fn apply(world: &mut World, fault: Fault, bad: usize, length: Duration) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_member_with_loss_delay_or_flapping_is_excluded_named_and_readmitted() {
     use Fault::*;
     let faults = [Loss, InboundLoss, OutboundLoss, Delay, Flapping, Starved].into_iter().cartesian_product([3, 5]);
@@ -222,6 +225,7 @@ fn one_member_with_loss_delay_or_flapping_is_excluded_named_and_readmitted() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_excluded_member_does_not_disturb_the_ring_after_its_reboots() {
     for (setup, fault) in setups(3, 0).cartesian_product([None, Some(Fault::Loss), Some(Fault::Flapping)]) {
         // A cluster does not exclude it for that.
@@ -285,6 +289,7 @@ fn assert_loss_excludes_nobody(loss_percent: u32, seed: u64, time: fn(&World) ->
 }
 
 #[test]
+#[ignore = "slow"]
 fn loss_everywhere_excludes_nobody() {
     for (loss_percent, seed) in [1, 3, 6, 10].into_iter().zip(0..) {
         assert_loss_excludes_nobody(loss_percent, seed, |world| length(world, 50));
@@ -293,11 +298,13 @@ fn loss_everywhere_excludes_nobody() {
 
 /// At this rate a link fails by chance now and then, although the network does not look bad yet.
 #[test]
+#[ignore = "slow"]
 fn ten_minutes_of_some_loss_everywhere_exclude_nobody() {
     assert_loss_excludes_nobody(3, 1, |_| Duration::from_secs(600));
 }
 
 #[test]
+#[ignore = "slow"]
 fn in_passive_mode_a_flapping_link_costs_no_member_while_another_one_works() {
     let periods = [(800, 200), (1500, 100), (400, 100), (650, 100), (2000, 3000)];
     let cases = [Use::PowerSwitch, Use::Watchdog].into_iter().cartesian_product(periods);

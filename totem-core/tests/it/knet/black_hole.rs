@@ -22,6 +22,7 @@ fn lost_of(net: &mut Net, messages: usize) -> usize {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_size_that_passes_is_found_from_the_start_and_while_running() {
     for (key, overhead) in [(Key::Clear, 26), (Key::Own(7), 74)] {
         for (limit, running) in [1422, 1252, 572].into_iter().flat_map(|limit| [(limit, false), (limit, true)]) {

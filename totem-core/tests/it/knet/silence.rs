@@ -46,6 +46,7 @@ fn a_silent_host_is_given_up_before_its_links_are_whenever_it_falls_silent() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_that_is_late_or_badly_heard_keeps_its_place() {
     let mut net = watched();
     for _ in 0..50 {

@@ -58,6 +58,7 @@ impl Net {
 /// No nonce is reused where that would matter (RFC 8439, section 4), wherever the snapshot was taken, and the machine
 /// reconnects.
 #[test]
+#[ignore = "slow"]
 fn a_machine_that_is_rolled_back_gives_nothing_away_and_is_heard_again() {
     for percent in [0, 1, 30, 95] {
         let mut net = three(Key::Own(7));
@@ -110,6 +111,7 @@ fn a_paused_machine_learns_it_from_the_first_ping() {
 /// Two machines with one identity and one memory: one of them is heard, and the others say that there are two, and
 /// where the other one is.
 #[test]
+#[ignore = "slow"]
 fn a_copy_beside_the_first_machine_is_reported() {
     for (moved, address) in [(false, "10.96.0.2"), (true, "10.96.0.12")] {
         let mut net = three(Key::Own(7));

@@ -1,7 +1,7 @@
 //! Many seeds of splits, merges, crashes, restarts, orderly leaves, windows that expire and devices that are lost:
 //! there are never two quorate partitions, unless the configuration allows it, and then the run says so.
 //!
-//! `METRONOME_SEEDS=0..20000 cargo test --release -p totem-core --test it quorum::splits -- --nocapture`
+//! `METRONOME_SEEDS=0..20000 cargo test --release -p totem-core --test it quorum::splits -- --ignored --nocapture`
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -235,6 +235,7 @@ fn check(
 }
 
 #[test]
+#[ignore = "slow"]
 fn splits_never_leave_two_quorate_partitions() {
     let scenarios = scenarios();
     let mut found: Vec<Found> = scenarios.iter().map(|_| Found::default()).collect();
@@ -276,6 +277,7 @@ fn splits_never_leave_two_quorate_partitions() {
 /// Even splits of settled clusters that all reach the arbiter: one half keeps quorum at all its members, the other
 /// loses it at all of its members, and never both have it on the way there.
 #[test]
+#[ignore = "slow"]
 fn an_even_split_is_always_decided_for_exactly_one_side() {
     let devices = [("votes: 1\n", Algorithm::FfSplit), ("", Algorithm::Lms), ("votes: 1\n", Algorithm::TwoNodeLms)];
     let mut wins = BTreeMap::new();

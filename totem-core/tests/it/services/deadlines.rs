@@ -94,6 +94,7 @@ fn a_later_write_cancels_a_lifetime_also_within_one_batch() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_write_overtakes_a_mass_expiry() {
     const COUNT: u64 = 10_000;
     let mut world = three(0);

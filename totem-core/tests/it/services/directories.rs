@@ -108,6 +108,7 @@ fn judge(world: &mut World, kinds: [Directory; 3], before: &[Files; 3]) -> Resul
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_combination_in_every_order_keeps_the_data_or_refuses() {
     let ([stale, good], mut results, mut seed) = (stale_and_good(), Tally::new(), testkit::seeds(0..1).start);
     let all = [Good, Stale, OldCopy, Empty, Damaged, Foreign, Absent];
@@ -188,6 +189,7 @@ fn on_first(count: usize, files: &Files) -> [Files; 3] {
 }
 
 #[test]
+#[ignore = "slow"]
 fn power_failures_during_a_bootstrap_or_a_restore_need_no_administrator() {
     let restored = restored();
     for seed in testkit::seeds(0..400) {

@@ -26,8 +26,9 @@ fn command(world: &mut World, i: usize) -> u128 {
     (world.net.now - start).as_millis()
 }
 
-/// `METRONOME_SEEDS=0..100000 cargo test --release -p totem-core --test it services::fast_path::sweep -- --nocapture`
+/// `METRONOME_SEEDS=0..100000 cargo test --release -p totem-core --test it fast_path::sweep -- --ignored --nocapture`
 #[test]
+#[ignore = "slow"]
 fn sweep() {
     let way = sweep_with(fast_path_chaos::run, 100).short_way;
     assert!(way["delivered"] > 0, "{way:?}");

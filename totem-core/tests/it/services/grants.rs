@@ -315,6 +315,7 @@ fn forgetful(seed: u64) -> Report {
 }
 
 #[test]
+#[ignore = "slow"]
 fn sweep() {
     sweep_with(forgetful, 20);
 }

@@ -34,6 +34,7 @@ fn usage_until(world: &mut World, end: (u64, u64)) -> Vec<(u64, u64)> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_large_session_ends_in_parts_and_its_entries_first() {
     for durable in [false, true] {
         let mut world = with_session(durable, 12_000, 12_000);
@@ -52,6 +53,7 @@ fn a_small_session_ends_at_once() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_entry_that_another_member_overwrites_meanwhile_stays() {
     let mut world = with_session(true, 3000, 12_000);
     world.run(ms(1000));

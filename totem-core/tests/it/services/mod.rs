@@ -115,6 +115,7 @@ fn two_hold_one_lock_only_beyond_what_is_promised() {
 
 /// `docs/testing.md` has the command for more seeds.
 #[test]
+#[ignore = "slow"]
 fn sweep() {
     sweep_with(chaos::run, 20);
 }

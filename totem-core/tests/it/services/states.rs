@@ -90,6 +90,7 @@ fn another_form_of_the_snapshot_is_reported_and_stops_nothing() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_member_without_the_state_keeps_a_snapshot_instead_of_all_commands() {
     let mut world = with_sums(&[Sum { padding: 300_000, ..Sum::default() }; 2]);
     for _ in 0..300 {

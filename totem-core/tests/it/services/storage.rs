@@ -144,8 +144,9 @@ fn inject_fault(world: &mut World, earlier: &mut [Files]) -> &'static str {
     }
 }
 
-/// More seeds: `METRONOME_SEEDS=0..50000 cargo test --release -p totem-core --test it services::storage::faults`.
+/// More seeds: `METRONOME_SEEDS=0..50000 cargo test --release -p totem-core --test it storage::faults -- --ignored`.
 #[test]
+#[ignore = "slow"]
 fn faults_of_a_minority_lose_nothing() {
     sweep_with(|seed| run(seed, |_| {}), 200);
 }

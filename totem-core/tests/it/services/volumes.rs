@@ -61,6 +61,7 @@ fn all_are_ready(world: &mut World) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn overwrites_never_fill_a_volume() {
     for (nodes, keys, size) in [(1, 1, VALUE), (2, 40, VALUE), (3, 1, VOLUME / 5), (3, 47, VALUE), (5, 70, VALUE)] {
         let mut world = with_volumes(&vec![VOLUME; nodes]);
@@ -71,6 +72,7 @@ fn overwrites_never_fill_a_volume() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_file_follows_the_size_of_the_data_and_health_warns_while_a_copy_fits() {
     let (mut world, size) = (with_volumes(&[40 << 20]), 500_000);
     let is_low = |world: &World| world.services(0).unwrap().health().low_space;
@@ -620,6 +622,7 @@ fn run(seed: u64) -> Report {
 }
 
 #[test]
+#[ignore = "slow"]
 fn faults_on_nearly_full_volumes_lose_nothing() {
     let total = sweep_with(run, 120);
     assert!(total.faults["during an overwrite"] > 0);

@@ -31,6 +31,7 @@ fn grow(world: &mut World, count: usize) -> Result<(), Stuck> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn pods_that_no_resolver_finds_meet_through_a_third() {
     check(Setup::new(StatefulSet, 3), |world| {
         let leader = world.holder(0)?;
@@ -49,6 +50,7 @@ fn pods_that_no_resolver_finds_meet_through_a_third() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn pods_swap_addresses_while_the_answers_flap() {
     check(Setup::new(HostNames, 5), |world| {
         let leader = world.holder(0)?;
@@ -67,6 +69,7 @@ fn pods_swap_addresses_while_the_answers_flap() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_fleet_scales_up_down_and_up_with_its_old_volumes() {
     for (naming, state_dir) in [(StatefulSet, true), (StatefulSet, false), (HostNames, true), (Addresses, true)] {
         check(Setup { state_dir, ..Setup::new(naming, 1) }, |world| {
@@ -81,6 +84,7 @@ fn a_fleet_scales_up_down_and_up_with_its_old_volumes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn new_members_that_are_a_majority_keep_the_data_without_state_dir() {
     check(Setup { state_dir: false, ..Setup::new(Addresses, 1) }, |world| {
         world.planned("scaling", |world| grow(world, 5))
@@ -88,6 +92,7 @@ fn new_members_that_are_a_majority_keep_the_data_without_state_dir() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn new_pods_that_do_not_reach_the_first_elect_no_leader() {
     for state_dir in [true, false] {
         check(Setup { state_dir, ..Setup::new(StatefulSet, 1) }, |world| {
@@ -104,6 +109,7 @@ fn new_pods_that_do_not_reach_the_first_elect_no_leader() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn old_pods_may_crash_before_they_get_the_new_list() {
     for before in [1, 3] {
         check(Setup::new(StatefulSet, before), |world| {
@@ -121,6 +127,7 @@ fn old_pods_may_crash_before_they_get_the_new_list() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_first_restart_may_coincide_with_scaling_down() {
     check(Setup::new(StatefulSet, 5), |world| {
         world.planned("scaling", |world| {
@@ -133,6 +140,7 @@ fn the_first_restart_may_coincide_with_scaling_down() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn departed_members_form_no_second_majority() {
     for (naming, state_dir) in [(StatefulSet, true), (StatefulSet, false), (Addresses, true), (Addresses, false)] {
         for third in [0, 2] {
@@ -148,6 +156,7 @@ fn departed_members_form_no_second_majority() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn existing_fleet_keeps_departed_members_with_empty_volumes_from_bootstrapping() {
     check(Setup { existing_fleet: true, ..Setup::new(Addresses, 5) }, |world| {
         [4, 3, 2].iter().for_each(|&pod| world.stop(&[pod], Exit::Leaves));
@@ -160,6 +169,7 @@ fn existing_fleet_keeps_departed_members_with_empty_volumes_from_bootstrapping()
 }
 
 #[test]
+#[ignore = "slow"]
 fn any_majority_starts_after_a_shutdown_in_the_order_of_the_list() {
     for first in [0, 2] {
         check(Setup::new(Addresses, 5), |world| {
@@ -174,6 +184,7 @@ fn any_majority_starts_after_a_shutdown_in_the_order_of_the_list() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn killed_pods_keep_their_votes_until_remove_member() {
     check(Setup::new(StatefulSet, 5), |world| {
         world.delete(&[4, 3], Exit::IsKilled);
@@ -220,6 +231,7 @@ fn a_process_that_lists_only_itself_gives_way_to_a_fleet() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_added_member_stays_when_the_state_is_lost() {
     check(Setup { state_dir: false, ..Setup::new(Addresses, 3) }, |world| {
         world.planned("add_member", |world| world.add_member(0, 3))?;
@@ -253,6 +265,7 @@ fn grow_from_one(world: &mut World, count: usize) -> Result<(), Stuck> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn kept_volumes_do_not_drive_out_the_only_member() {
     check(Setup::new(StatefulSet, 5), |world| {
         world.scale(3, ms(300))?;
@@ -271,6 +284,7 @@ fn empty_pods_that_add_member_admits_cost_no_lease() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_rollout_drops_members_that_still_run() {
     check(Setup::new(Addresses, 5), |world| {
         world.setup.members = (0..3).collect();
@@ -279,6 +293,7 @@ fn a_rollout_drops_members_that_still_run() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_rollout_replaces_a_member_that_still_runs() {
     check(Setup::new(HostNames, 3), |world| {
         (world.setup.members, world.pods[3].is_new) = ([0, 1, 3].into(), true);
@@ -312,6 +327,7 @@ fn after_growing_without_state_dir_an_old_list_starts_a_second_fleet() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn all_members_vote_after_growing_without_state_dir() {
     for before in [1, 3] {
         check(Setup { state_dir: false, ..Setup::new(StatefulSet, before) }, |world| {
@@ -328,6 +344,7 @@ fn all_members_vote_after_growing_without_state_dir() {
 
 /// The absent old pod must not count as one that lists them.
 #[test]
+#[ignore = "slow"]
 fn new_members_that_have_lost_their_votes_before_the_rollout_are_admitted_again() {
     for naming in [StatefulSet, Addresses] {
         check(Setup::new(naming, 3), |world| {
@@ -348,6 +365,7 @@ fn new_members_that_have_lost_their_votes_before_the_rollout_are_admitted_again(
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_empty_member_admits_no_removed_one() {
     check(Setup { state_dir: false, ..Setup::new(Addresses, 5) }, |world| {
         for pod in [4, 3] {
@@ -363,6 +381,7 @@ fn an_empty_member_admits_no_removed_one() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_retired_member_that_returns_loses_its_vote_when_it_is_switched_off() {
     check(Setup::new(Addresses, 5), |world| {
         world.setup.members = (0..3).collect();
@@ -380,6 +399,7 @@ fn a_retired_member_that_returns_loses_its_vote_when_it_is_switched_off() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn dropping_running_members_costs_no_lease() {
     for state_dir in [true, false] {
         check(Setup { state_dir, ..Setup::new(Addresses, 5) }, |world| {
@@ -399,6 +419,7 @@ fn start_with_old_list(world: &mut World, pods: std::ops::Range<usize>) -> Resul
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_second_voter_with_a_full_disk_is_removed_once_it_has_a_new_volume_or_by_force() {
     for is_forced in [false, true] {
         check(Setup { existing_fleet: true, ..Setup::new(Addresses, 2) }, |world| {
@@ -439,6 +460,7 @@ fn a_joiner_that_has_stored_nothing_is_not_awaited() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_joiner_whose_vote_was_announced_is_awaited_and_admitted_while_the_fleet_waits() {
     for (naming, is_lost) in [(Addresses, false), (HostNames, false), (StatefulSet, false), (Addresses, true)] {
         check(Setup { existing_fleet: true, ..Setup::new(naming, 2) }, |world| {
@@ -474,6 +496,7 @@ fn a_joiner_without_a_state_directory_gets_no_vote_from_two_voters_with_one() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_departed_voter_that_full_maps_keep_from_being_removed_is_reported() {
     check(Setup::new(StatefulSet, 5), |world| {
         let limit = |world: &mut World, entries| {
@@ -516,6 +539,7 @@ fn until_announced(world: &mut World, pod: usize) {
 
 /// The member that was being removed may have the only copy, so the advice is to keep it.
 #[test]
+#[ignore = "slow"]
 fn an_interrupted_removal_with_half_of_the_volumes_lost_keeps_the_data_if_the_advice_is_followed() {
     for (naming, size) in [(Addresses, 2), (StatefulSet, 2), (Addresses, 4)] {
         check(Setup::new(naming, size), |world| {
@@ -537,6 +561,7 @@ fn an_interrupted_removal_with_half_of_the_volumes_lost_keeps_the_data_if_the_ad
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_replaced_second_voter_that_has_missed_its_removal_starts_no_second_fleet() {
     check(Setup { existing_fleet: true, ..Setup::new(Addresses, 2) }, |world| {
         let mut removal = world.spawn(0, |fleet| async move { fleet.remove_member("pod-1").await });

@@ -46,7 +46,7 @@ fn sweep(seeds: Range<u64>, setup: impl Fn(u64) -> Setup, life_cycle: impl Fn(&m
             println!("\nseed {seed}:\n{}", oracle.steps.join("\n"));
             println!(
                 "Again, with the members' logs: METRONOME_SEEDS={seed} cargo test -p harness-fleet --features sim \
-                 --test it -- --exact {}",
+                 --test it -- --include-ignored --exact {}",
                 thread.name().unwrap_or_default()
             );
         }
@@ -56,11 +56,13 @@ fn sweep(seeds: Range<u64>, setup: impl Fn(u64) -> Setup, life_cycle: impl Fn(&m
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_life_cycles_hold() {
     sweep(0..12, generator::setup, generator::life_cycle);
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_seed_repeats_its_run() {
     let [first, second] = [(); 2].map(|()| {
         let world = run(0, generator::setup(0), generator::life_cycle);

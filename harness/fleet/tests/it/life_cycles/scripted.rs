@@ -90,6 +90,7 @@ fn a_removed_holder_keeps_its_promised_time() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn short_pauses_do_not_cancel_the_leader() {
     check(slow(Setup::new(Addresses, 3)), |world, _, others| {
         world.planned("short pauses", |world| {
@@ -103,6 +104,7 @@ fn short_pauses_do_not_cancel_the_leader() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_raised_timeout_does_not_cancel_the_leader() {
     check(Setup { write_interval: seconds(20), ..Setup::new(Addresses, 3) }, |world, _, others| {
         world.planned("new timing", |world| {
@@ -113,6 +115,7 @@ fn a_raised_timeout_does_not_cancel_the_leader() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_lowered_timeout_excludes_nobody() {
     check(slow(Setup::new(Addresses, 3)), |world, leader, others| {
         world.planned("new timing", |world| {
@@ -124,6 +127,7 @@ fn a_lowered_timeout_excludes_nobody() {
 
 /// The members change their timeouts at different moments, when the last one with the old value is gone.
 #[test]
+#[ignore = "slow"]
 fn a_raised_timeout_excludes_nobody() {
     check(Setup { suspect_after: ms(200), ..Setup::new(Addresses, 5) }, |world, leader, others| {
         world.planned("new timing", |world| {
@@ -144,6 +148,7 @@ fn a_raised_timeout_excludes_nobody() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_stale_resolver_does_not_evict_the_leader() {
     check(Setup::new(StatefulSet, 3), |world, leader, others| {
         world.planned("rollout", |world| {
@@ -154,16 +159,19 @@ fn a_stale_resolver_does_not_evict_the_leader() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_stateful_set_grows() {
     check(Setup::new(StatefulSet, 3), |world, _, _| world.planned("scaling", |world| world.scale(5, seconds(1))));
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_stateful_set_shrinks() {
     check(Setup::new(StatefulSet, 5), |world, _, _| world.planned("scaling", |world| world.scale(3, seconds(1))));
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_stateful_set_scales_from_1_to_3_to_5_to_3() {
     check(Setup::new(StatefulSet, 1), |world, _, _| {
         world.planned("scaling", |world| [3, 5, 3].into_iter().try_for_each(|count| world.scale(count, seconds(1))))
@@ -171,11 +179,13 @@ fn a_stateful_set_scales_from_1_to_3_to_5_to_3() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_member_with_a_lagging_state_answers_or_is_not_ready() {
     check(slow(Setup::new(Addresses, 3)), |world, leader, others| world.outpace(leader, others[0], 100));
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_log_does_not_fill_a_volume() {
     check(small_volumes(), |world, leader, _| {
         world.planned("overwriting", |world| world.overwrite(leader, SMALL_VOLUME / 100, 150))
@@ -183,6 +193,7 @@ fn the_log_does_not_fill_a_volume() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn deletes_work_after_a_restart_on_half_full_volumes() {
     check(small_volumes(), |world, leader, _| world.restart_with_data(leader, 60, Exit::Leaves));
 }

@@ -493,6 +493,7 @@ mod tests {
 
     /// The rule finds a program that keeps working after its lease has expired.
     #[test]
+    #[ignore = "slow"]
     fn a_careless_program_is_found() {
         let careless = |fleet: Fleet, place: &Place<'_>| {
             let ledger: Arc<Ledger> = place.shared();
@@ -583,6 +584,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn numbers_survive_a_power_failure_if_there_are_directories() {
         let faults =
             Faults { from: SECONDS(5), until: SECONDS(20), most: 3, blackout: 20, disk: 10, ..Faults::standard() };

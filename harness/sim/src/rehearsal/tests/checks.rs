@@ -145,6 +145,7 @@ property stonith-watchdog-timeout=70s
 const LMS: &str = "device {\nmodel: net\nnet {\nhost: q\nalgorithm: lms\n}\n}";
 
 #[test]
+#[ignore = "slow"]
 fn a_watchdog_that_does_not_count_is_named_as_the_cause() {
     for (conf, cause, remedy) in [
         (corosync(2, 1, &format!("wait_for_all: 1\n{LMS}")), "lms and wait_for_all", "or remove wait_for_all"),

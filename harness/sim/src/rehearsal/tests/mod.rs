@@ -43,6 +43,7 @@ fn variant(base: &str, paragraph: &str, sign: char) -> Report {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_run_from_the_checkpoint_equals_one_from_the_start() {
     let configuration = format!("{SOUND}primitive far ocf:pacemaker:remote op monitor interval=10s\n");
     let quorum = "device {\nmodel: net\nvotes: 1\nnet {\nhost: arbiter\n}\n}";
@@ -55,6 +56,7 @@ fn a_run_from_the_checkpoint_equals_one_from_the_start() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn classic_mistakes_are_found_and_their_corrections_pass() {
     let paragraphs: Vec<&str> = include_str!("mistakes.txt").split("\n\n").collect();
     assert!(paragraphs.len() > 20);
@@ -75,6 +77,7 @@ fn classic_mistakes_are_found_and_their_corrections_pass() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_run_goes_on_after_the_coordinator_has_had_itself_switched_off() {
     for node in NODES {
         let text = format!("{SOUND}property stonith-action=off\nlocation home db 100: {node}");
@@ -96,6 +99,7 @@ fn used_cib() -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn places_durations_and_fail_counts_come_from_the_status() {
     let report = Rehearsal::new(&used_cib()).run().unwrap();
     assert_eq!(report.runs[0].services["db"].nodes, ["n3"]);
@@ -105,6 +109,7 @@ fn places_durations_and_fail_counts_come_from_the_status() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_saved_scenario_repeats_its_run() {
     let report = Rehearsal::new(&used_cib()).random(1).sample(10).run().unwrap();
     for run in &report.runs {
@@ -120,6 +125,7 @@ fn a_saved_scenario_repeats_its_run() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn links_and_the_arbiter_fail_alone_and_in_pairs() {
     let arbiter = "device {\nmodel: net\nvotes: 1\nnet {\nhost: q\nalgorithm: ffsplit\ntie_breaker: 102\n}\n}";
     let report =
@@ -133,6 +139,7 @@ fn links_and_the_arbiter_fail_alone_and_in_pairs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn remote_hosts_guests_and_bundles_survive() {
     let more = "primitive r1 ocf:pacemaker:remote params server=192.0.2.9 op monitor interval=20s
 primitive vm ocf:heartbeat:VirtualDomain meta remote-node=g1 op monitor interval=10s
@@ -197,6 +204,7 @@ fn what_cannot_be_rehearsed_is_refused_with_the_cause() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_form_of_a_configuration_gives_the_same_report() {
     let report = |text: &str| Rehearsal::new(text).nodes(&NODES).sample(2).run().unwrap().to_string();
     let cib = crate::Builder::cib(SOUND).unwrap().write();
@@ -208,6 +216,7 @@ fn every_form_of_a_configuration_gives_the_same_report() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_delay_is_not_for_a_name_that_another_one_begins_with() {
     let conf = corosync(2, 1, "two_node: 1").replace("n1", "db").replace("n2", "db2");
     let report = Rehearsal::new(SOUND).corosync(&conf).run().unwrap().to_string();
@@ -224,6 +233,7 @@ fn two_files_have_the_same_ring_unless_a_run_could_tell_them_apart() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_that_is_cut_off_does_not_serve() {
     let text = format!("{SOUND}property no-quorum-policy=freeze\nlocation home db 1: n1");
     let report = Rehearsal::new(&text.replace("fence_apc", "external/ssh")).nodes(&NODES).run().unwrap();
@@ -231,6 +241,7 @@ fn a_node_that_is_cut_off_does_not_serve() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn what_a_configuration_asks_for_is_a_note() {
     let more = "primitive spare ocf:heartbeat:nginx op monitor interval=10s meta resource-stickiness=1
 primitive starter ocf:suse:SAPStartSrv

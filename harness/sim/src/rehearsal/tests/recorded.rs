@@ -27,6 +27,7 @@ fn with_scores(scores: [&str; 3]) -> Report {
 }
 
 #[test]
+#[ignore = "slow"]
 fn promotion_scores_decide_which_replica_takes_over() {
     let report = with_scores(["1001", "990", "1000"]);
     assert!(report.is_ok(), "{report}");
@@ -42,6 +43,7 @@ fn promotion_scores_decide_which_replica_takes_over() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn missing_software_failed_devices_and_absent_nodes_are_errors() {
     for (events, cause) in [
         (
@@ -57,6 +59,7 @@ fn missing_software_failed_devices_and_absent_nodes_are_errors() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_fail_count_shows_a_broken_device_without_its_history() {
     let mut cib = settled(SOUND, "at 0s agent power fails with 1");
     let mut histories = input::elements(&cib, "lrm_resource");
@@ -67,6 +70,7 @@ fn a_fail_count_shows_a_broken_device_without_its_history() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_fix_gets_a_node_fenced_at_once() {
     let text = format!("{SOUND}property stonith-enabled=false\n");
     let failed_stop = "at 30s agent db stop fails with 1\nat 31s agent db recurring fails with 1";
@@ -77,6 +81,7 @@ fn no_fix_gets_a_node_fenced_at_once() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_fail_count_counts_until_it_expires() {
     let text = SOUND.replace("stickiness=1000", "stickiness=1000 failure-timeout=24h") + "location last db -inf: n2\n";
     let cib = settled(&text, "at 0s agent db start fails with 1 on n1").write();

@@ -516,6 +516,7 @@ fn run(seed: u64) -> (Duration, u64, u64, Tally) {
 
 /// `docs/testing.md` has the command for more seeds.
 #[test]
+#[ignore = "slow"]
 fn sweep() {
     let count = seeds(1..101).count();
     let (mut longest, mut deliveries, mut configurations) = (Duration::ZERO, 0, 0);

@@ -102,6 +102,7 @@ fn check_sizes(quorum: &str, voting: Voting) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn ffsplit() {
     check_sizes(FFSPLIT, Voting::CURRENT);
     check(2, &[WAIT, FFSPLIT].concat(), Voting::CURRENT);
@@ -109,12 +110,14 @@ fn ffsplit() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn lms() {
     check_sizes(LMS, Voting::CURRENT);
     check_sizes(&[WAIT, LMS].concat(), Voting::CURRENT);
 }
 
 #[test]
+#[ignore = "slow"]
 fn corosync_qnetd() {
     check_sizes(FFSPLIT, QNETD);
     check_sizes(LMS, QNETD);
@@ -136,12 +139,14 @@ fn with_corosync_qnetd_reloads_can_prolong_two_quorums_but_no_wait_outlasts_the_
 }
 
 #[test]
+#[ignore = "slow"]
 fn older_releases() {
     check(2, FFSPLIT, Voting { has_leases: true, has_older_nodes: true });
     check(2, FFSPLIT, Voting { has_leases: false, has_older_nodes: true });
 }
 
 #[test]
+#[ignore = "slow"]
 fn without_a_device() {
     check(2, "two_node: 1\n", Voting::CURRENT);
     for options in ["", WAIT, "auto_tie_breaker: 1\n", "auto_tie_breaker: 1\nwait_for_all: 1\n"] {

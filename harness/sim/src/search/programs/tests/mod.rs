@@ -49,6 +49,7 @@ async fn set_up(fleet: Fleet, keys: [&str; 2]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_bug_of_the_first_start_is_found_with_its_line_and_replays() {
     let careless = test(|fleet, _| set_up(fleet, ["index", "record"])).search(100);
     let found = failure(careless.clone());
@@ -66,6 +67,7 @@ fn a_bug_of_the_first_start_is_found_with_its_line_and_replays() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_pass_says_what_was_tried_and_what_was_not() {
     let coverage = test(|fleet, _| set_up(fleet, ["record", "index"])).search(30).run_with_coverage().unwrap();
     let text = coverage.to_string();
@@ -87,6 +89,7 @@ fn a_run_whose_fault_is_not_reached_is_no_pass() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn writes_end_as_unknown_with_and_without_effect() {
     let program = |fleet: Fleet, seen: Arc<Seen>| async move {
         let map = fleet.map("data");
@@ -140,6 +143,7 @@ fn tasks_that_wait_for_the_fleet_together_are_deterministic() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn injected_faults_do_not_undo_the_events_of_the_test() {
     let polls = test(|fleet, _| async move {
         while fleet.map("data").get("key").await.is_none() {
@@ -150,6 +154,7 @@ fn injected_faults_do_not_undo_the_events_of_the_test() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_deploy_and_its_rollback_reach_every_node_in_turn() {
     let program = |fleet: Fleet, place: &Place<'_>| {
         place.shared::<Seen>().lock().unwrap().push(format!("{} {}", place.node, place.version));

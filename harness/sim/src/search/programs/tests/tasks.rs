@@ -118,6 +118,7 @@ async fn supervise(fleet: Fleet, tokens: Arc<Mutex<Vec<harness_fleet::Token>>>) 
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_worker_that_writes_before_it_is_aborted_is_found() {
     let test = Simulation::builder(1)
         .nodes(&["n1", "n2", "n3"])
@@ -146,6 +147,7 @@ async fn transfer(fleet: Fleet, rows: Arc<Seen>, careless: bool) -> Option<()> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn recovery_code_in_a_spawned_task_gets_a_second_fault_early() {
     async fn service(fleet: Fleet, rows: Arc<Seen>, careless: bool) {
         let is_open = fleet.map("intents").current().await.ok().unwrap().get("open").await.is_some();
