@@ -1,9 +1,6 @@
 //! A ring member and its services, driven as one.
 
-use crate::{
-    Asker, EventOr, FencingQuestion, FencingReply, NodeConfig, NodeError, Output, Persist, RemoteEvent, Request,
-    RequestError, RingMember, RingOutput, Services, Status, Stored, admin, schedule, storage, upgrade,
-};
+use crate::{RequestError, RingMember, RingOutput, Services, Status, Stored, admin, schedule, storage, upgrade};
 use agents::fencer;
 use agents::standard::{Exit, RunId};
 use bytes::Bytes;
@@ -171,27 +168,6 @@ impl Node {
     /// [`Member::reconfigure`].
     pub fn reconfigure(&mut self, totem: &totem_core::config::Config) {
         self.services.reconfigure(totem);
-    }
-
-    /// Answers an administrator at once, or later by [`Node::poll_fencing`] with this number: then this gives `None`.
-    ///
-    /// # Errors
-    /// It was refused, and nothing is changed.
-    pub fn ask_fencing(
-        &mut self,
-        now: Duration,
-        number: u64,
-        caller: Asker,
-        question: FencingQuestion,
-    ) -> Result<Option<FencingReply>, RequestError> {
-        let reply = self.services.take_fencing_question(now, number, caller, question);
-        self.pump(now);
-        reply
-    }
-
-    /// The next reply to a question that took time, with its number.
-    pub fn poll_fencing(&mut self) -> Option<(u64, FencingReply)> {
-        self.services.next_fencing()
     }
 
     /// Whether to feed the watchdog: [`Services::may_go_on`].

@@ -54,12 +54,6 @@ pub use timers::Timers;
 pub use totem::{Cipher, Crypto, CryptoModel, Hash, Knet, LinkMode, Totem, Transport};
 pub use view::count_message;
 
-// The first release had these here.
-pub use crate::control::{
-    Announcement, ConfigVersion, ConfigVersions, Control, ControlMessage, ControlOutput, CryptoPhase, ShutdownFlag,
-    VersionOutput,
-};
-
 /// The most bytes of salt, padding and signature, for which a datagram must have room.
 const SEAL: u32 = 96;
 

@@ -28,7 +28,8 @@ pub use output::{GroupChange, Output, QuorumChange};
 pub use reservation::STOCK;
 pub use signs::Signs;
 
-use crate::config::{ConfigVersions, Control, CsError};
+use crate::config::CsError;
+use crate::control::{ConfigVersions, Control};
 use crate::deadlines::earliest;
 use crate::groups::{ConnectionId, GroupName, Groups};
 use crate::link::{Knet, Lapse};

@@ -1,7 +1,8 @@
 //! The outputs of a member, in order.
 
 use super::LinkIx;
-use crate::config::{ControlOutput, Value};
+use crate::config::Value;
+use crate::control::ControlOutput;
 use crate::groups::{Address, ConnectionId, GroupName};
 use crate::quorum::LogLine;
 use crate::ring::{ConfigurationChange, Notice};

@@ -1,7 +1,7 @@
 //! Passes messages between the ring and the services.
 
 use super::{ANNOUNCEMENT, GRACE, GroupChange, LinkIx, Member, OutgoingMessage, Output, QuorumChange, Transport};
-use crate::config::VersionOutput;
+use crate::control::VersionOutput;
 use crate::groups;
 use crate::link;
 use crate::quorum::{self, ViewOutput};

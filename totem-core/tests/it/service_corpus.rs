@@ -9,7 +9,7 @@ use totem_core::config::{Accounts, Mode, QuorumSection, parse};
 use totem_core::quorum::{Options, Roster, VoteQuorum};
 use totem_core::sync::{Service, ServiceMessage, SyncPhase};
 use totem_core::wire::{ByteOrder, NodeId, RingId};
-use totem_core::{config, groups, quorum};
+use totem_core::{control, groups, quorum};
 
 /// One captured message.
 struct Captured {
@@ -127,13 +127,13 @@ fn every_message_of_corosync_decodes_and_reencodes() {
                     message.encode()
                 }
                 "cmap" => {
-                    let message = config::ConfigVersion::decode(function, &captured.data, ByteOrder::Little).unwrap();
+                    let message = control::ConfigVersion::decode(function, &captured.data, ByteOrder::Little).unwrap();
                     assert_eq!(message.version, None);
                     message.encode()
                 }
                 "cfg" => {
-                    let message = config::ControlMessage::decode(function, &captured.data, ByteOrder::Little).unwrap();
-                    if let config::ControlMessage::KillNode { node, reason } = &message {
+                    let message = control::ControlMessage::decode(function, &captured.data, ByteOrder::Little).unwrap();
+                    if let control::ControlMessage::KillNode { node, reason } = &message {
                         assert_eq!(node.0, captured.number("nodeid"));
                         assert!(captured.line.contains(&format!(":{reason}")), "{reason:?} {}", captured.line);
                     }

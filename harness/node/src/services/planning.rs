@@ -28,7 +28,7 @@ impl Services {
             Output::Write(write) => self.write_cib(now, Writer::Nobody, &[write]),
             Output::Reprobes(reference, reprobes) => self.controller.handle_reprobes(reference, reprobes),
             Output::Graph { reference, graph, source } => {
-                self.controller.handle_compact_graph(now, reference, graph, &source);
+                self.controller.handle_graph(now, reference, graph, &source);
                 if let Some(repetition) = self.controller.poll_repetition() {
                     self.call_attention(repetition);
                 }

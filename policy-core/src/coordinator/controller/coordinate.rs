@@ -4,7 +4,7 @@ use super::fsa::{Act, Input};
 use super::{Abort, Advance, CallId, Controller, Coordinating, Event, Output, State, Timer, Transitions, WriteEnd};
 use crate::coordinator::transition::{Completion, INFINITY, Transition};
 use crate::scheduler::ScheduleRequest;
-use crate::scheduler::graph::{CompactGraph, Graph};
+use crate::scheduler::graph::CompactGraph;
 use crate::scheduler::planner::correct_orderings;
 use std::time::Duration;
 
@@ -104,12 +104,7 @@ impl Controller {
     }
 
     /// The schedule is ready; `source` names the stored input, for the log.
-    pub fn handle_graph(&mut self, now: Duration, reference: u64, graph: Graph, source: &str) {
-        self.handle_compact_graph(now, reference, graph.into(), source);
-    }
-
-    /// Like [`Self::handle_graph`], with a graph that contains each action only once.
-    pub fn handle_compact_graph(&mut self, now: Duration, reference: u64, graph: CompactGraph, source: &str) {
+    pub fn handle_graph(&mut self, now: Duration, reference: u64, graph: CompactGraph, source: &str) {
         if self.coordinating.as_mut().is_some_and(|role| role.calculation_mut().answer(reference, graph, source)) {
             self.timers.remove(&Timer::SchedulerReply);
             self.machine.append(Input::PeSuccess);

@@ -292,7 +292,7 @@ impl Controller {
     }
 
     /// A plan that the coordinator makes repeatedly, and carries out only after pauses from now on. Reported once for
-    /// each such series: the driver should log it. Call it after [`Controller::handle_compact_graph`].
+    /// each such series: the driver should log it. Call it after [`Controller::handle_graph`].
     pub fn poll_repetition(&mut self) -> Option<Repetition> {
         self.coordinating.as_mut()?.repetitions_mut().poll()
     }

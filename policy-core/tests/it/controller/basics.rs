@@ -77,7 +77,7 @@ fn feature_sets_decide_who_may_join() {
     assert_eq!(cluster.state(5), State::NotDc);
 }
 
-/// A node of the first release must leave and can never coordinate, however old its process and however low its feature
+/// A node with only format 1 must leave and can never coordinate, however old its process and however low its feature
 /// set.
 #[test]
 fn a_node_without_the_confirmed_format_neither_leads_nor_joins() {

@@ -59,9 +59,9 @@ fn a_notification_without_an_end_is_awaited_only_once() {
     assert_eq!((failures(&cluster), cluster.logged("Action lost")), (0, 0));
 }
 
-/// Nodes of the first release tell the agent's answer as it is.
+/// A node may report the agent's answer as it is.
 #[test]
-fn a_notify_failure_from_an_older_node_is_ignored() {
+fn a_reported_notify_failure_is_ignored() {
     let mut cluster = Cluster::new(&clone(false, "restart"));
     cluster.hanging.push(("db".into(), "notify".into()));
     for id in 1..=2 {
