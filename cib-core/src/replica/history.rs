@@ -54,6 +54,11 @@ impl History {
         self.0.first().copied().filter(|changes| changes.sequence == 0)
     }
 
+    /// Whether its last change was made while all present members kept histories.
+    pub(super) fn is_last_change_listed(&self) -> bool {
+        self.last().is_some_and(|last| self.without_history().is_none_or(|unlisted| unlisted.epochs < last.epochs))
+    }
+
     pub(super) fn last(&self) -> Option<Changes> {
         self.0.last().copied()
     }

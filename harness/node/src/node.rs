@@ -1,6 +1,9 @@
 //! A ring member and its services, driven as one.
 
-use crate::{RequestError, RingMember, RingOutput, Services, Status, Stored, admin, schedule, storage, upgrade};
+use crate::{
+    Asker, EventOr, NodeConfig, NodeError, Output, Persist, RemoteEvent, Request, RequestError, RingMember, RingOutput,
+    Services, Status, Stored, admin, schedule, storage, upgrade,
+};
 use agents::fencer;
 use agents::standard::{Exit, RunId};
 use bytes::Bytes;

@@ -331,7 +331,7 @@ impl Services {
     /// Whether this member has to leave for good, so that a majority with a [refused](super::Health::refused) member
     /// can go on. [`handle_member`](Self::handle_member) then leaves the group. [SV-19.2]
     pub fn must_leave(&self) -> bool {
-        self.releases.excludes_majority()
+        self.releases.must_leave()
     }
 
     /// Handles expired timers.

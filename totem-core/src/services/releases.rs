@@ -8,6 +8,7 @@
 mod tests;
 
 use super::message::Hello;
+use super::replica::History;
 use crate::groups::Address;
 use crate::wire::NodeId;
 use std::collections::BTreeSet;
@@ -23,6 +24,7 @@ pub(super) fn marked(pid: u32) -> u32 {
 }
 
 /// What is known about the releases in the group. It follows from the total order, so all marked members agree on it.
+/// Only whether to leave is each member's own decision.
 #[derive(Default)]
 pub(super) struct Releases {
     marked: BTreeSet<NodeId>,
@@ -33,8 +35,10 @@ pub(super) struct Releases {
     refused: BTreeSet<NodeId>,
     /// One of the known members has a replica.
     has_state: bool,
-    /// The unmarked members are a majority of the voters, by the `Hello` of one of them.
-    has_majority: bool,
+    /// The latest history of the known members.
+    history: Option<History>,
+    /// This member gives way to those that are left out.
+    must_leave: bool,
 }
 
 impl Releases {
@@ -61,13 +65,18 @@ impl Releases {
         }
         self.refused.extend((!has_details).then_some(from));
         self.has_state |= hello.history.is_some_and(|history| !history.is_provisional());
-        self.has_majority |= 2 * hello.voters.intersection(&self.unmarked).count() > hello.voters.len();
+        self.history = self.history.max(hello.history);
         self.is_complete()
     }
 
-    /// Whether the members that are left out are a majority. They cannot go on while a marked member is in the group.
-    pub(super) fn excludes_majority(&self) -> bool {
-        self.excludes_unmarked() && self.has_majority
+    /// Those that are left out cannot go on while a marked member is in the group. So this one leaves if they are a
+    /// majority of its own voters, and have all of its history. Their `Hello`s may name the voters of a stale replica.
+    pub(super) fn decide_on_leaving(&mut self, voters: &BTreeSet<NodeId>, history: Option<History>) {
+        self.must_leave = 2 * voters.intersection(&self.unmarked).count() > voters.len() && history <= self.history;
+    }
+
+    pub(super) fn must_leave(&self) -> bool {
+        self.must_leave
     }
 
     pub(super) fn refused(&self) -> &BTreeSet<NodeId> {

@@ -8,9 +8,10 @@ use super::provenance::Provenance;
 use super::replica::History;
 use super::screening::{Details, KnownLeases};
 use super::view::ViewState;
-use super::{Event, Participant, Primary, Services, View};
+use super::{Event, Limits, Participant, Primary, Services, View};
 use crate::ring::{ConfigurationChange, ConfigurationKind, Guarantee};
 use crate::wire::{NodeId, RingId};
+use std::collections::BTreeSet;
 
 /// The members of the last view that the users were told of.
 #[derive(Default)]
@@ -81,17 +82,22 @@ impl Services {
         if !self.membership.is_synchronised() || !self.membership.contains(self.me) || !self.releases.is_complete() {
             return;
         }
-        let ledger = &self.replica.ledger;
-        let (voters, limits) = match self.status.is_initialised() {
-            true => (ledger.voters.clone(), ledger.limits),
-            false => (self.initial_voters(), self.config.limits),
-        };
+        let (voters, limits) = self.own_settings();
         let (history, unverified) = self.status.rank(self.replica.history);
         let hello = self.hello_state.next_hello(&self.config, &self.membership, self.run, (voters, limits, history));
         // These go first, so that every member has them when the last `Hello` makes it decide.
         self.introduce_space();
         self.send_extension(&Extension::Details { serial: hello.serial, details: self.own_details(unverified) });
         self.view.send(&Message::Hello { hello: Box::new(hello) }, Guarantee::Safe);
+    }
+
+    /// The voters and limits of the replica, or else of the configuration.
+    fn own_settings(&self) -> (BTreeSet<NodeId>, Limits) {
+        let ledger = &self.replica.ledger;
+        match self.status.is_initialised() {
+            true => (ledger.voters.clone(), ledger.limits),
+            false => (self.initial_voters(), self.config.limits),
+        }
     }
 
     fn own_details(&self, unverified: Option<History>) -> Details {
@@ -129,6 +135,8 @@ impl Services {
         }
         if self.releases.note_hello(from, &hello, details.is_some()) {
             if self.releases.excludes_unmarked() {
+                let (history, unverified) = self.status.rank(self.replica.history);
+                self.releases.decide_on_leaving(&self.own_settings().0, history.or(unverified));
                 // The next `Hello`s name fewer members than the group has, so those that are left out ignore them.
                 self.update_participants();
                 return self.start_view_change();

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Replica;
+use crate::replica::history::History;
 use crate::replica::{MemberId, Output};
 
 /// Members of releases before 0.6.0 are present. No copy is taken and no request is applied until they have left, or
@@ -29,7 +30,9 @@ impl Replica {
         }
         let supported = self.offers.iter().filter(|(member, _)| !self.is_unsupported(**member));
         let ours = Vec::from_iter(supported.map(|(_, offer)| offer.authority));
-        let must_leave = are_outranked(&self.unsupported, &ours, self.cluster.nodes.max(self.peers.len()));
+        let is_majority = ours.len() * 2 > self.cluster.nodes.max(self.peers.len());
+        let can_run = is_majority || self.histories.values().any(History::is_last_change_listed);
+        let must_leave = are_outranked(&self.unsupported, &ours, can_run);
         Some(Unsupported { members: self.unsupported.keys().copied().collect(), must_leave })
     }
 
@@ -49,11 +52,11 @@ impl Replica {
 }
 
 /// Whether the authorities of the offers show that the unsupported members do not run the cluster, and that the others
-/// do or can.
-fn are_outranked(unsupported: &BTreeMap<MemberId, u64>, supported: &[u64], nodes: usize) -> bool {
+/// do or can. `can_run`: those are a majority, or the cluster was last changed without an unsupported member.
+fn are_outranked(unsupported: &BTreeMap<MemberId, u64>, supported: &[u64], can_run: bool) -> bool {
     let ours = supported.iter().copied().max().unwrap_or(0);
     match unsupported.values().copied().max().unwrap_or(0) {
-        0 => ours > 0 || supported.len() * 2 > nodes,
+        0 => ours > 0 || can_run,
         // With `no-quorum-policy=ignore`, a node that has just started alone has the highest authority.
         theirs => ours > theirs && supported.len() > unsupported.len(),
     }
@@ -66,7 +69,7 @@ mod tests {
     use core::time::Duration;
 
     fn must_leave(unsupported: &[u64], supported: &[u64]) -> bool {
-        are_outranked(&(1..).map(MemberId).zip(unsupported.iter().copied()).collect(), supported, 3)
+        are_outranked(&(1..).map(MemberId).zip(unsupported.iter().copied()).collect(), supported, supported.len() > 1)
     }
 
     #[test]

@@ -152,11 +152,8 @@ pub(super) struct Reporter {
 impl Reporter {
     /// Reports a failure that another attempt would not mend.
     pub(super) async fn refused(&self, why: &str) {
-        self.tell_why(RemoteEvent::Refused { bad_key: true }, Some(self.note(why))).await;
-    }
-
-    fn note(&self, why: impl std::fmt::Display) -> String {
-        format!("remote host {} is not connected: {why}", self.remote)
+        let note = format!("remote host {} is not connected: {why}", self.remote);
+        self.tell_why(RemoteEvent::Refused { bad_key: true }, Some(note)).await;
     }
 
     pub(super) async fn tell(&self, event: RemoteEvent) {
@@ -203,31 +200,25 @@ async fn run_connection(
         Ok(Err(HandshakeError::Io(_))) | Err(_) => return line.tell(RemoteEvent::Refused { bad_key: false }).await,
     };
     line.tell(RemoteEvent::Connected).await;
-    let refusal = tokio::select! {
-        () = send_all(sender, to_send) => None,
-        refusal = receive_all(&line, receiver, node.requests, answers) => refusal,
-    };
-    line.tell_why(RemoteEvent::Closed, refusal.map(|why| line.note(why))).await;
+    tokio::select! {
+        () = send_all(sender, to_send) => {}
+        () = receive_all(&line, receiver, node.requests, answers) => {}
+    }
+    line.tell(RemoteEvent::Closed).await;
 }
 
-/// Passes on what the host sends, until the connection ends or the host is refused.
 async fn receive_all(
     line: &Reporter,
     mut receiver: Receiver,
     requests: mpsc::Sender<ToolRequest>,
     answers: mpsc::WeakSender<Frame>,
-) -> Option<Outdated> {
-    let (places, mut is_first) = (Arc::new(Semaphore::new(QUESTIONS)), true);
+) {
+    let places = Arc::new(Semaphore::new(QUESTIONS));
     while let Ok(bytes) = receiver.receive().await {
         match Frame::decode(&bytes) {
-            Some(Frame::Message(message)) => {
-                if std::mem::take(&mut is_first) && harness_node::lacks_inventory(&message) {
-                    return Some(Outdated::new("it"));
-                }
-                line.tell(RemoteEvent::Message(Bytes::from(message))).await;
-            }
+            Some(Frame::Message(message)) => line.tell(RemoteEvent::Message(Bytes::from(message))).await,
             Some(Frame::Ask(number, caller, question)) => {
-                let permit = places.clone().acquire_owned().await.ok()?;
+                let Ok(permit) = places.clone().acquire_owned().await else { return };
                 let (remote, requests, answers) = (line.remote.clone(), requests.clone(), answers.clone());
                 tokio::spawn(async move {
                     let text = answer(&remote, caller, &question, &requests).await;
@@ -241,7 +232,6 @@ async fn receive_all(
             Some(Frame::Answer(..)) | None => line.tell(RemoteEvent::Message(Bytes::new())).await,
         }
     }
-    None
 }
 
 /// Answers a tool on a remote host, as if it ran on a node of that name. Requests and answers of format 1 are sent

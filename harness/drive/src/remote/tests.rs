@@ -96,23 +96,6 @@ fn a_host_without_inner_encryption_is_refused_by_name() {
 }
 
 #[test]
-fn a_host_that_sends_no_inventory_is_refused_by_name() {
-    runtime().block_on(async {
-        let (key, (requests, _asked)) = (Key::new(b"a secret"), tokio::sync::mpsc::channel(8));
-        let mut connections = Connections::new(Some(key.clone()), Sockets::new(requests).node);
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        connections.carry_out("r1", to(listener.local_addr().unwrap()));
-        let mut host = channel::accept(listener.accept().await.unwrap().0, &key).await.unwrap();
-        let welcome = postcard::to_vec(&(0_u32, Duration::ZERO, 1_u32, None::<bool>)).unwrap();
-        host.0.send(&Frame::Message(welcome).encode()).await.unwrap();
-        assert_eq!(event(&mut connections).await, RemoteEvent::Connected);
-        assert_eq!(event(&mut connections).await, RemoteEvent::Closed);
-        let note = "remote host r1 is not connected: it runs an old release of Metronome: upgrade it to 0.6.0 first";
-        assert_eq!(connections.take_notes(), [note]);
-    });
-}
-
-#[test]
 fn another_key_is_told_apart_from_silence() {
     runtime().block_on(async {
         let (one, other) = pair(Key::new(b"a secret"), Key::new(b"another")).await;

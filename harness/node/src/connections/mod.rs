@@ -27,6 +27,7 @@ struct RemoteHost {
     introduction: Option<Introduction>,
     /// Its inventory, until its welcome follows.
     inventory: Option<BTreeMap<String, Resource>>,
+    has_sent_inventory: bool,
     reported_unreadable: BTreeSet<Unread>,
 }
 
@@ -87,8 +88,9 @@ impl Connections {
     fn handle_message(&mut self, remote: &str, message: FromRemote) {
         match message {
             FromRemote::Welcome { uptime, next_call, standby } => {
-                let inventory =
-                    self.hosts.insert(remote.to_owned(), RemoteHost::default()).unwrap_or_default().inventory;
+                let inventory = self.hosts.remove(remote).and_then(|host| host.inventory);
+                let host = RemoteHost { has_sent_inventory: inventory.is_some(), ..RemoteHost::default() };
+                self.hosts.insert(remote.to_owned(), host);
                 // The claims of the host come first: the controller may send it operations at once.
                 self.outbox.push(Output::Connected { inventory, is_handed_over: self.taking_over.contains(remote) });
                 self.outbox.push(Output::Controller(RemoteInput::Connected { uptime, next_call, standby }));
@@ -110,6 +112,10 @@ impl Connections {
                     self.hosts.entry(remote.to_owned()).or_default().introduction = Some(introduction);
                     if self.runs_pacemaker(remote) {
                         self.outbox.push(Output::FoundPacemaker);
+                    } else if !self.hosts[remote].has_sent_inventory {
+                        // This node has taken the host over already, so a refusal would get it fenced.
+                        let text = format!("{remote} cannot report what runs there: upgrade it to 0.6.0 first");
+                        self.outbox.emit(NodeEvent::Attention(text));
                     }
                 }
                 Ok(Later::ToleratedTimeout(timeout)) => self.outbox.emit(NodeEvent::tolerated(timeout, remote)),
@@ -177,6 +183,20 @@ impl Connections {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_host_without_an_inventory_is_named_and_stays_connected() {
+        for sends_inventory in [false, true] {
+            let mut connections = Connections::default();
+            let inventory = sends_inventory.then(|| FromRemote::Later(Later::Inventory(BTreeMap::new()).encode()));
+            let welcome = FromRemote::Welcome { uptime: Default::default(), next_call: 1, standby: None };
+            let introduction = FromRemote::Later(Later::Introduction(Introduction::here(None)).encode());
+            inventory.into_iter().chain([welcome, introduction]).for_each(|it| connections.handle_message("far", it));
+            let outputs = format!("{:?}", connections.outbox);
+            assert!(outputs.contains("Connected") && !outputs.contains("Disconnect"), "{outputs}");
+            assert_eq!(outputs.contains("upgrade it to 0.6.0 first"), !sends_inventory, "{outputs}");
+        }
+    }
 
     #[test]
     fn a_lost_connection_answers_the_questions_that_went_over_it() {

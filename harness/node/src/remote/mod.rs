@@ -77,11 +77,6 @@ pub fn transcript_in(message: &[u8]) -> Option<Transcript> {
     Some(transcript.sanitized())
 }
 
-/// Whether the first message of a remote host shows a release before 0.6.0. Later ones send their inventory first.
-pub fn lacks_inventory(first_message: &[u8]) -> bool {
-    matches!(decode(first_message), Ok(FromRemote::Welcome { .. }))
-}
-
 /// The first message of a cluster node.
 pub fn hello() -> Bytes {
     encode(&ToRemote::Hello { take_over: false })

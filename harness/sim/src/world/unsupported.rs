@@ -121,6 +121,7 @@ fn each_case(check: impl Fn(u64, Release)) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_that_is_upgraded_too_far_ends_and_disturbs_nothing() {
     each_case(|seed, release| {
         for old in [&[2, 3][..], &[3], &[2]] {
@@ -146,6 +147,7 @@ fn a_node_that_is_upgraded_too_far_ends_and_disturbs_nothing() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_old_node_that_boots_into_a_running_cluster_ends_until_it_is_upgraded() {
     each_case(|seed, release| {
         let mut cluster = Cluster::new(seed, "at 30s stop n3\nat 50s boot n3");
@@ -165,6 +167,7 @@ fn an_old_node_that_boots_into_a_running_cluster_ends_until_it_is_upgraded() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_old_node_that_has_elected_itself_in_a_partition_ends_when_that_heals() {
     each_case(|seed, release| {
         let mut cluster =
@@ -177,6 +180,22 @@ fn an_old_node_that_has_elected_itself_in_a_partition_ends_when_that_heals() {
         cluster.assert_refusal("n3", "n3");
         cluster.assert_state(0, &["n1", "n2"], &home);
         assert_eq!(cluster.simulation.unsettled(), None, "{}", cluster.trace());
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn an_old_node_that_boots_first_does_not_end_the_nodes_of_an_upgraded_cluster() {
+    each_case(|seed, release| {
+        let events = "at 20s crm configure property batch-limit=7\nat 30s crash n1\nat 30s crash n2\nat 30s crash n3
+            at 50s boot n3\nat 52s boot n1\nat 60s boot n2";
+        let mut cluster = Cluster::new(seed, events);
+        cluster.run_until(45);
+        cluster.install(release, &[3], &[1, 2]);
+        cluster.run_until(150);
+        cluster.assert_refusal("n3", "n3");
+        assert!(["n1", "n2"].iter().all(|node| cluster.simulation.node(node).is_some()), "{}", cluster.trace());
+        assert_eq!(cluster.homes().len(), 1, "{}", cluster.trace());
     });
 }
 

@@ -126,11 +126,16 @@ impl Services {
             return false;
         }
         let (id, marker) = (id_of_message(message), marker(queue, message));
-        let batch = Batch::new()
+        let (key, mut end) = (Table::Payload.key(queue, &id), payload.clone());
+        let capacity = self.limits().value.saturating_sub(key.len() as u64);
+        let mut batch = Batch::new()
             .if_absent(marker.clone())
             .put(marker, "")
-            .put(Table::Payload.key(queue, &id), payload.clone())
+            .put(key, end.split_to(capacity.min(payload.len() as u64) as usize))
             .put(Table::Live.key(queue, &id), Record::default().write());
+        if !end.is_empty() {
+            batch = batch.put(Table::PayloadEnd.key(queue, &id), end);
+        }
         self.begin_step(queue, Request::write(batch), |write| Step::Writing(write, message));
         true
     }

@@ -116,7 +116,11 @@ impl Services {
     /// A record of an unknown format is left to members that know it.
     fn job(&self, queue: &str, table: Table, key: Id) -> Option<StoredJob> {
         let (entry, sent) = (self.get(&table.key(queue, &key))?, self.get(&Table::Payload.key(queue, &key))?);
-        let (record, payload) = (Record::read(entry.value.clone()).ok()?, sent.value.clone());
+        let record = Record::read(entry.value.clone()).ok()?;
+        let payload = match message_of(&key).and_then(|_| self.get(&Table::PayloadEnd.key(queue, &key))) {
+            Some(end) => [&sent.value[..], &end.value].concat().into(),
+            None => sent.value.clone(),
+        };
         let id = message_of(&key).unwrap_or(sent.version);
         Some(StoredJob { queue: queue.to_owned(), key, record, version: entry.version, id, payload })
     }

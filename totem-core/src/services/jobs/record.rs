@@ -37,6 +37,8 @@ pub(super) enum Table {
     IdempotencyKey = b'k',
     /// A message has become a job, and may still be in its queue.
     Migrated = b'm',
+    /// The end of a message that does not fit into one entry together with the key of its payload.
+    PayloadEnd = b'e',
 }
 
 impl Table {

@@ -59,6 +59,11 @@ impl StoredJob {
         Batch::new().if_version(self.key(table), self.version)
     }
 
+    fn delete(&self, batch: Batch, table: Table) -> Batch {
+        let batch = batch.delete(self.key(table)).delete(self.key(Table::Payload));
+        if self.is_message() { batch.delete(self.key(Table::PayloadEnd)) } else { batch }
+    }
+
     /// Whether it was [sent](Request::send) as a message, to the queue with the name of its job queue.
     pub fn is_message(&self) -> bool {
         message_of(&self.key).is_some()
@@ -82,7 +87,7 @@ impl StoredJob {
 
     /// Deletes a dead letter.
     pub fn discard(&self) -> Request {
-        Request::write(self.if_unchanged(Table::Dead).delete(self.key(Table::Dead)).delete(self.key(Table::Payload)))
+        Request::write(self.delete(self.if_unchanged(Table::Dead), Table::Dead))
     }
 }
 
@@ -138,7 +143,7 @@ impl JobClaim {
     pub fn end(&self, end: &AttemptEnd) -> Request {
         let (job, batch) = (&self.job, Batch::new().if_present(self.lease()).delete(self.lease()));
         Request::write(match end {
-            AttemptEnd::Done => batch.delete(job.key(Table::Live)).delete(job.key(Table::Payload)),
+            AttemptEnd::Done => job.delete(batch, Table::Live),
             AttemptEnd::Failed(reason) => self.fail(batch, reason),
             AttemptEnd::Abandoned => self.fail(batch, ABANDONED),
             AttemptEnd::Unseen => batch.put(job.key(Table::Live), job.record.clone().write()),

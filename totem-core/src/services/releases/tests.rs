@@ -86,10 +86,15 @@ impl Fleet {
 
     /// The member loses its replica.
     fn restart(&mut self, i: usize, release: Release) {
+        self.restart_with(i, release, &NODES);
+    }
+
+    fn restart_with(&mut self, i: usize, release: Release, voters: &[NodeId]) {
         let identity = member::Identity { ring_sequence: self.sequences[i], ..member::Identity::new(NODES[i], 7) };
         let mut member = Member::new(member::Config::for_nodes(&NODES), identity, self.now).unwrap();
         let identity = Identity::new(NODES[i], self.now.as_secs() + 1);
-        let mut services = Services::new(Config { short_way: true, ..Config::new(NODES) }, identity, self.now).unwrap();
+        let config = Config { short_way: true, ..Config::new(voters.iter().copied()) };
+        let mut services = Services::new(config, identity, self.now).unwrap();
         services.join(&mut member).unwrap();
         let lock = services.request(self.now, Request::lock("lock"));
         self.releases[i] = release;
@@ -219,6 +224,24 @@ fn a_new_member_among_old_ones_names_them_and_leaves_so_that_they_go_on() {
         assert!(!fleet.holders[2] && fleet.holders.contains(&true));
         fleet.assert_complete(0);
     }
+}
+
+#[test]
+fn an_old_member_that_lists_only_itself_drives_no_majority_away() {
+    let mut fleet = Fleet::new([Current; 3]);
+    fleet.restart_with(0, V5, &NODES[..1]);
+    fleet.run();
+    assert_eq!(fleet.writers, [false, true, true]);
+    fleet.assert_complete(1);
+}
+
+#[test]
+fn a_member_stays_beside_an_old_majority_that_lacks_its_writes() {
+    let mut fleet = Fleet::new([Current; 3]);
+    (0..2).for_each(|i| fleet.restart(i, V5));
+    fleet.run();
+    assert!(!fleet.process(2).services.must_leave() && fleet.writers == [false; 3]);
+    fleet.assert_complete(2);
 }
 
 #[test]

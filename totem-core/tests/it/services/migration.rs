@@ -134,6 +134,18 @@ fn no_message_is_lost_or_duplicated_whenever_a_migration_is_interrupted() {
 }
 
 #[test]
+fn a_message_of_the_largest_size_becomes_a_job() {
+    let long: &str = "0123456789".repeat(100).leak();
+    let mut world = with_messages(3, &["first", long, "last"]);
+    let mut limits = Limits::default();
+    limits.value = long.len() as u64;
+    world.request(0, Request::limits(limits));
+    world.run(ms(100));
+    assert_eq!(work(&mut world, 1, 3), ["first", long, "last"]);
+    assert_empty(&mut world, 1);
+}
+
+#[test]
 fn a_message_stays_in_its_queue_while_the_map_is_full() {
     let mut world = with_messages(3, &["a"]);
     send_job(&mut world, "b");
