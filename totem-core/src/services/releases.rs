@@ -37,6 +37,8 @@ pub(super) struct Releases {
     has_state: bool,
     /// The latest history of the known members.
     history: Option<History>,
+    /// The lists of voters that they name.
+    voters: BTreeSet<BTreeSet<NodeId>>,
     /// This member gives way to those that are left out.
     must_leave: bool,
 }
@@ -66,13 +68,15 @@ impl Releases {
         self.refused.extend((!has_details).then_some(from));
         self.has_state |= hello.history.is_some_and(|history| !history.is_provisional());
         self.history = self.history.max(hello.history);
+        self.voters.insert(hello.voters.clone());
         self.is_complete()
     }
 
     /// Those that are left out cannot go on while a marked member is in the group. So this one leaves if they are a
-    /// majority of its own voters, and have all of its history. Their `Hello`s may name the voters of a stale replica.
+    /// majority of its own voters, and have all of its history. A later history proves that only with the same voters.
     pub(super) fn decide_on_leaving(&mut self, voters: &BTreeSet<NodeId>, history: Option<History>) {
-        self.must_leave = 2 * voters.intersection(&self.unmarked).count() > voters.len() && history <= self.history;
+        let is_majority = 2 * voters.intersection(&self.unmarked).count() > voters.len();
+        self.must_leave = is_majority && history <= self.history && self.voters.iter().all(|theirs| theirs == voters);
     }
 
     pub(super) fn must_leave(&self) -> bool {

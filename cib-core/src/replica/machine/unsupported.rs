@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Replica;
-use crate::replica::history::History;
+use crate::replica::message::Offer;
 use crate::replica::{MemberId, Output};
 
 /// Members of releases before 0.6.0 are present. No copy is taken and no request is applied until they have left, or
@@ -31,9 +31,17 @@ impl Replica {
         let supported = self.offers.iter().filter(|(member, _)| !self.is_unsupported(**member));
         let ours = Vec::from_iter(supported.map(|(_, offer)| offer.authority));
         let is_majority = ours.len() * 2 > self.cluster.nodes.max(self.peers.len());
-        let can_run = is_majority || self.histories.values().any(History::is_last_change_listed);
+        let can_run = is_majority || self.is_upgraded();
         let must_leave = are_outranked(&self.unsupported, &ours, can_run);
         Some(Unsupported { members: self.unsupported.keys().copied().collect(), must_leave })
+    }
+
+    /// Whether the newest offered configuration was made without an unsupported member.
+    fn is_upgraded(&self) -> bool {
+        let epochs = |offer: &Offer| (offer.version.admin_epoch, offer.version.epoch);
+        let newest = self.offers.values().map(epochs).max();
+        let is_newest = |member| self.offers.get(member).map(epochs) == newest;
+        self.histories.iter().any(|(member, history)| is_newest(member) && history.is_last_change_listed())
     }
 
     /// A member has sent an offer without a history.

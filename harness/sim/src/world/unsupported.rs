@@ -200,6 +200,22 @@ fn an_old_node_that_boots_first_does_not_end_the_nodes_of_an_upgraded_cluster() 
 }
 
 #[test]
+#[ignore = "slow"]
+fn a_new_node_that_boots_first_with_a_stale_configuration_ends_no_old_node() {
+    each_case(|seed, release| {
+        let events = "at 20s crm configure property batch-limit=7\nat 25s stop n1
+            at 35s on n2 crm configure property batch-limit=8\nat 40s crash n2\nat 40s crash n3
+            at 50s boot n1\nat 52s boot n2\nat 60s boot n3";
+        let mut cluster = Cluster::new(seed, events);
+        cluster.run_until(45);
+        cluster.install(release, &[2, 3], &[1]);
+        cluster.run_until(62);
+        cluster.assert_refusal("n2", "This node");
+        assert!(["n2", "n3"].iter().all(|node| cluster.simulation.node(node).is_some()), "{}", cluster.trace());
+    });
+}
+
+#[test]
 fn a_node_that_starts_alone_with_an_old_one_ends_and_starts_nothing() {
     each_case(|seed, release| {
         let mut cluster = Cluster::new(seed, "at 0s partition n1 n3 | n2");

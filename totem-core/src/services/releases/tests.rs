@@ -236,6 +236,15 @@ fn an_old_member_that_lists_only_itself_drives_no_majority_away() {
 }
 
 #[test]
+fn a_member_stays_beside_an_old_majority_that_names_other_voters() {
+    let mut fleet = Fleet::new([V6; 3]);
+    fleet.restart_with(0, V5, &NODES[..1]);
+    fleet.restart(2, Current);
+    fleet.run();
+    assert!(!fleet.process(2).services.must_leave() && fleet.writers == [false; 3]);
+}
+
+#[test]
 fn a_member_stays_beside_an_old_majority_that_lacks_its_writes() {
     let mut fleet = Fleet::new([Current; 3]);
     (0..2).for_each(|i| fleet.restart(i, V5));

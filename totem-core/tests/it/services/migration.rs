@@ -35,9 +35,11 @@ fn work(world: &mut World, i: usize, count: usize) -> Vec<String> {
             world.request(i, claim.begin());
             world.with(i, |services| services.release_job(&claim, Some(&AttemptEnd::Done)));
             done.push(String::from_utf8(claim.job.payload.to_vec()).unwrap());
-            let payload = claim.job.payload;
+            // The entry of a long message has only its beginning.
+            let start = claim.job.payload.slice(..claim.job.payload.len().min(64));
+            let is_this_job = |value: &[u8]| value[..value.len().min(64)] == start;
             world.wait_for("the end of the job", ms(5), ms(20_000), |world| {
-                world.services(i).unwrap().entries(b"\0jobs").all(|(_, entry)| entry.value != payload)
+                world.services(i).unwrap().entries(b"\0jobs").all(|(_, entry)| !is_this_job(&entry.value))
             });
         }
         world.run(ms(5));
