@@ -204,7 +204,7 @@ fn an_old_node_that_boots_first_does_not_end_the_nodes_of_an_upgraded_cluster() 
 fn a_new_node_that_boots_first_with_a_stale_configuration_ends_no_old_node() {
     each_case(|seed, release| {
         let events = "at 20s crm configure property batch-limit=7\nat 25s stop n1
-            at 35s on n2 crm configure property batch-limit=8\nat 40s crash n2\nat 40s crash n3
+            at 35s crm configure property batch-limit=8\nat 40s crash n2\nat 40s crash n3
             at 50s boot n1\nat 52s boot n2\nat 60s boot n3";
         let mut cluster = Cluster::new(seed, events);
         cluster.run_until(45);
