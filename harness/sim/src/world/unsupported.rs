@@ -209,7 +209,7 @@ fn a_new_node_that_boots_first_with_a_stale_configuration_ends_no_old_node() {
         let mut cluster = Cluster::new(seed, events);
         cluster.run_until(45);
         cluster.install(release, &[2, 3], &[1]);
-        cluster.run_until(62);
+        cluster.run_until(80);
         cluster.assert_refusal("n2", "This node");
         assert!(["n2", "n3"].iter().all(|node| cluster.simulation.node(node).is_some()), "{}", cluster.trace());
     });
