@@ -19,6 +19,7 @@ use harness_client::history::{is_secret, without_secrets};
 use harness_client::resource_agents::SystemAgents;
 use harness_client::{cleanup_requests, instances, risks};
 use harness_drive::cluster::Request;
+use harness_node::risks::Fault;
 use maud::{Html, html};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -159,6 +160,9 @@ impl Draft {
         self.refused = wrong.map(|(name, complaint)| html! { (name) ": " (complaint) }).next();
         if schema::validate(&self.after).is_err() {
             self.refused = Some(t!("against-schema"));
+        }
+        if let Some(fault) = Fault::added(before, &self.after).first() {
+            self.refused = Some(texts::untranslated(fault));
         }
         self.doubts.extend(new_risks(before, &self.after));
         let found = agents.map(|agents| doubts(before, &self.after, agents)).unwrap_or_default();

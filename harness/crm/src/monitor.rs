@@ -16,8 +16,9 @@ use super::error::{Result, fail};
 use super::external_agent::ExternalAgent;
 use super::session::Session;
 use harness_client::clock::local_now;
+use harness_client::risks::with_votes;
 use harness_client::{NodeClient, fencing_history};
-use harness_node::risks::Unfenceable;
+use harness_node::risks::Risks;
 use harness_shell::cib_tools::tool::{Arguments, Finished, STATUS_API, Surroundings};
 use harness_shell::internal::command_line::{Group, Opt, Takes, Tool, USAGE, flag, valued};
 use harness_shell::internal::output::{Form, Output};
@@ -213,7 +214,7 @@ fn show(args: &Arguments, cib: Document, live: Option<&NodeClient>, output: &mut
         output.report(None, &report);
     }
     if live.is_some() && what.nodes && output.form() == Form::Text {
-        unfenceable_nodes(Unfenceable::all(&mut model, &doc, &options), args.value("node"), output);
+        warn(with_votes(Risks::of_model(&mut model, &doc, &options), live), args.value("node"), output);
     }
     // `pcs` tries changes on a copy of the running cluster's CIB, and checks its status against the same schema.
     if live.is_some() || cluster_value(&doc, "dc-version").is_some_and(|release| release.ends_with("-metronome")) {
@@ -222,12 +223,21 @@ fn show(args: &Arguments, cib: Document, live: Option<&NodeClient>, output: &mut
     Ok(())
 }
 
-/// Writes the section on the nodes that cannot be fenced, or on one of them.
-fn unfenceable_nodes(mut nodes: Vec<Unfenceable>, only: Option<&str>, output: &mut Output) {
-    nodes.retain(|it| only.is_none_or(|name| name == it.node));
-    if !nodes.is_empty() {
+/// Writes the risks. Of the nodes that cannot be fenced, it names `only` one if that is given.
+fn warn(mut risks: Risks, only: Option<&str>, output: &mut Output) {
+    risks.unfenceable.retain(|it| only.is_none_or(|name| name == it.node));
+    if !risks.unfenceable.is_empty() {
         output.line("\nFencing Problems:");
-        nodes.iter().for_each(|node| output.line(&format!("  * {node}")));
+        risks.unfenceable.iter().for_each(|node| output.line(&format!("  * {node}")));
+    }
+    if !risks.faults.is_empty() {
+        output.line("\nConfiguration Problems:");
+        risks.faults.iter().for_each(|fault| output.line(&format!("  * {}", fault.with_effect())));
+    }
+    if !risks.choices.is_empty() {
+        let settings: Vec<&str> = risks.choices.iter().map(|it| it.settings.as_str()).collect();
+        let settings = settings.join(", ");
+        output.line(&format!("\nWARNING: a service can run twice with {settings}: see `crm configure verify`"));
     }
 }
 

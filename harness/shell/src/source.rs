@@ -94,12 +94,13 @@ impl Unavailable {
         format!("{}{detail}", self.code().text())
     }
 
-    /// Details that the text of the code does not have: which file is damaged, and where.
+    /// Details that the text of the code does not have: which file is damaged and where, or why the node has refused.
     pub fn detail(&self) -> Option<String> {
         match self {
-            Unavailable::Unreadable { .. } | Unavailable::Unwritten { .. } | Unavailable::Elsewhere => {
-                Some(self.to_string())
-            }
+            Unavailable::Unreadable { .. }
+            | Unavailable::Unwritten { .. }
+            | Unavailable::Elsewhere
+            | Unavailable::Node(ClientError::Refused(_)) => Some(self.to_string()),
             _ => None,
         }
     }

@@ -54,6 +54,7 @@ pub(super) fn banner(visit: &Context<'_>, snapshot: &Snapshot) -> Html {
             h1 { (mark.with(sentence)) }
             @if let Some(advice) = advice { p { (t!(advice)) } }
             @for chosen in &snapshot.risks.choices { p { (texts::choice(chosen)) } }
+            @for fault in &snapshot.risks.faults { p { (texts::untranslated(fault.with_effect())) "." } }
             @for node in &snapshot.risks.unfenceable { p { (texts::untranslated(node)) "." } }
             @for node in &state.nodes {
                 @if let Some(why) = node.disk_failure() {

@@ -7,7 +7,6 @@ use super::Ownership;
 use super::limits::Limits;
 use crate::cib::configuration_of;
 use crate::context::Context;
-use cib_core::cib::{Holder, Request};
 use cib_core::xml::{Document, XmlNode};
 use harness_ownership::Name;
 use std::collections::{BTreeMap, BTreeSet};
@@ -54,8 +53,8 @@ impl Ownership {
         }
     }
 
-    /// Why a client's request must not be executed, if it deletes such a node.
-    pub(crate) fn object_to_deletion(&mut self, cx: &Context<'_>, request: &Request) -> Option<String> {
+    /// Why a client must not change the CIB to `after`, if that deletes such a node.
+    pub(crate) fn object_to_deletion(&mut self, cx: &Context<'_>, after: &Document) -> Option<String> {
         if let Some(configuration) = self.unseen.unread.take() {
             self.unseen.nodes = Limits::read(&configuration, &cx.scheduling()).remotes;
         }
@@ -65,10 +64,7 @@ impl Ownership {
         if self.unseen.nodes.is_empty() || !self.is_shared() || !self.limits(cx).relies_on_startup_fencing() {
             return None;
         }
-        let mut after = cx.replica.trusted().clone();
-        after.try_perform(request, Holder::Member).ok()?.result.ok()?;
-        let is_configuration = after.version().epoch != cx.replica.trusted().version().epoch;
-        let kept = is_configuration.then(|| Limits::read(after.document(), &cx.scheduling()))?.remotes;
+        let kept = Limits::read(after, &cx.scheduling()).remotes;
         let configured = self.limits(cx).remotes.clone();
         let is_deleted = |it: &(&Name, _)| configured.contains_key(it.0) && !kept.contains_key(it.0);
         let (name, launcher) = self.unseen.nodes.iter().find(is_deleted)?;

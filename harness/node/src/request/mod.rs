@@ -16,7 +16,7 @@ pub(crate) use session::{Command, Session};
 pub(crate) use writes::{OWN_CLIENT, Output, Requests, Writer};
 
 use crate::context::Context;
-use cib_core::cib::{Code, Request as CibRequest};
+use cib_core::cib::{Cib, Code, Holder, Request as CibRequest};
 use cib_core::xml::{Document, TextError};
 use policy_core::coordinator::attributes::{self, Update};
 use policy_core::coordinator::controller::{CibWrite, NodeId};
@@ -201,6 +201,16 @@ pub enum RequestError {
     /// The state of the cluster does not allow it now, for this reason. Try again later.
     #[error("{0}")]
     NotNow(String),
+}
+
+/// The CIB after a request, if that succeeds and changes the configuration of this node's copy.
+pub(crate) fn changed_configuration(cx: &Context<'_>, request: &CibRequest) -> Option<Cib> {
+    if !request.operation.modifies() || request.section.as_deref() == Some("status") {
+        return None;
+    }
+    let mut after = cx.replica.trusted().clone();
+    let outcome = after.try_perform(request, Holder::Member).ok()?;
+    (outcome.result.is_ok() && outcome.configuration).then_some(after)
 }
 
 fn node_id(cx: &Context<'_>, name: &str) -> Result<NodeId, RequestError> {

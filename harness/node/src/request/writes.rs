@@ -121,13 +121,6 @@ impl Requests {
         }
     }
 
-    /// Answers a client's request with an error, and logs the reason.
-    pub(crate) fn refuse(&mut self, cx: &Context<'_>, writer: Writer, reason: String) {
-        let id = self.await_reply(writer);
-        self.outbox.call_attention(reason);
-        self.handle_reply(cx, id, Err(Code::Eperm), None);
-    }
-
     /// Sends a request of the node's own components.
     fn submit(&mut self, cx: &Context<'_>, writer: Writer, request: Request) {
         let (id, request) = (self.await_reply(writer), request.from(&cx.config.name, OWN_CLIENT));

@@ -1,9 +1,11 @@
-//! What an administrator should know before a node fails: which guarantees the configuration gives up, and which nodes
-//! cannot be fenced. All tools take their warnings from here.
+//! What an administrator should know before a node fails: which guarantees the configuration gives up, which of its
+//! safeguards are faulty, and which nodes cannot be fenced. All tools take their warnings from here.
 
+mod faults;
 pub(crate) mod unfenceable;
 mod votes;
 
+pub use faults::Fault;
 pub use votes::unsafe_votes;
 
 use cib_core::xml::Document;
@@ -17,6 +19,8 @@ use policy_core::{Options, prepare};
 pub struct Risks {
     /// The choices in effect that give up a guarantee.
     pub choices: Vec<Chosen>,
+    /// The safeguards that cannot be understood, or are unsafe.
+    pub faults: Vec<Fault>,
     /// The nodes that cannot be fenced.
     pub unfenceable: Vec<Unfenceable>,
 }
@@ -31,13 +35,6 @@ pub struct Unfenceable {
     pub reason: String,
 }
 
-impl Unfenceable {
-    /// Those of a `model` that was read from this prepared `cib`.
-    pub fn all(model: &mut Model, cib: &Document, options: &Options) -> Vec<Unfenceable> {
-        unfenceable::Check::default().run(unfenceable::State::of(model), cib, options).to_vec()
-    }
-}
-
 impl std::fmt::Display for Unfenceable {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} cannot be fenced: {}", self.node, self.reason)
@@ -45,18 +42,32 @@ impl std::fmt::Display for Unfenceable {
 }
 
 impl Risks {
-    /// Those of a CIB. One that the scheduler cannot read has none, because other checks report that.
+    /// Those of a CIB. If the scheduler cannot read it, which other checks report, only its faults are found.
     pub fn of(cib: &Document, options: &Options) -> Risks {
-        let Ok(cib) = prepare(cib.clone()) else { return Risks::default() };
-        let Some(mut model) = Model::read(&cib, options).ok().filter(|model| !model.unreadable) else {
-            return Risks::default();
+        let of_model = |prepared: Document| {
+            let mut model = Model::read(&prepared, options).ok()?;
+            Some(Risks::of_model(&mut model, &prepared, options))
         };
-        let unfenceable = Unfenceable::all(&mut model, &cib, options);
-        Risks { choices: choices::in_effect(&mut model), unfenceable }
+        prepare(cib.clone()).ok().and_then(of_model).unwrap_or_else(|| Risks::of_document(cib))
+    }
+
+    /// Those of a `model` that was read from this prepared `cib`. The model is not fit for scheduling afterwards.
+    pub fn of_model(model: &mut Model, cib: &Document, options: &Options) -> Risks {
+        if model.unreadable {
+            return Risks::of_document(cib);
+        }
+        let unfenceable = unfenceable::Check::default().run(unfenceable::State::of(model), cib, options).to_vec();
+        Risks { choices: choices::in_effect(model), unfenceable, ..Risks::of_document(cib) }
+    }
+
+    fn of_document(cib: &Document) -> Risks {
+        Risks { faults: Fault::all(cib), ..Risks::default() }
     }
 
     /// Each as a line of text.
     pub fn lines(&self) -> impl Iterator<Item = String> {
-        self.choices.iter().map(Chosen::to_string).chain(self.unfenceable.iter().map(Unfenceable::to_string))
+        let choices = self.choices.iter().map(Chosen::to_string);
+        let faults = self.faults.iter().map(Fault::with_effect);
+        choices.chain(faults).chain(self.unfenceable.iter().map(Unfenceable::to_string))
     }
 }

@@ -3,10 +3,12 @@
 use super::Services;
 use crate::context::Context;
 use crate::request::{Command, Output, Request, Requests, Session, Writer};
+use crate::risks::Fault;
 use crate::watchdog::Watchdog;
 use crate::work::Task;
 use crate::{Asker, RequestError, Sight};
 use agents::fencer;
+use cib_core::cib::Request as CibRequest;
 use cib_core::replica::Replica;
 use policy_core::coordinator::attributes::{self, Update};
 use policy_core::coordinator::controller::CibWrite;
@@ -58,11 +60,10 @@ impl Services {
 
     fn on_command(&mut self, now: Duration, command: Command) -> Result<(), RequestError> {
         match command {
-            Command::Submit(writer, request) => match self.ownership.object_to_deletion(&context!(self, now), &request)
-            {
-                Some(reason) => self.with_requests(now, |it, cx| it.refuse(cx, writer, reason)),
-                None => self.with_requests(now, |it, cx| it.submit_for_client(cx, writer, request)),
-            },
+            Command::Submit(writer, request) => {
+                self.check_safety(now, &request).inspect_err(|error| self.call_attention(error))?;
+                self.with_requests(now, |it, cx| it.submit_for_client(cx, writer, request));
+            }
             Command::Query(number, request) => {
                 self.offload(now, Task::Query { number, cib: self.replica.snapshot(), request: Box::new(request) });
             }
@@ -79,6 +80,18 @@ impl Services {
             Command::Log(event) => self.emit(event),
         }
         Ok(())
+    }
+
+    /// Refuses a client's change of the configuration if its result is unsafe.
+    fn check_safety(&mut self, now: Duration, request: &CibRequest) -> Result<(), RequestError> {
+        let cx = context!(self, now);
+        let Some(after) = crate::request::changed_configuration(&cx, request) else { return Ok(()) };
+        if let Some(reason) = self.ownership.object_to_deletion(&cx, &after) {
+            return Err(RequestError::NotNow(reason));
+        }
+        let faults = Fault::added(cx.replica.trusted(), &after);
+        let problems = faults.iter().map(Fault::to_string).reduce(|all, next| format!("{all}; {next}"));
+        problems.map_or(Ok(()), |problems| Err(RequestError::Refused(problems)))
     }
 
     pub(crate) fn take_request(&mut self, now: Duration, caller: Asker, request: Request) -> Result<(), RequestError> {

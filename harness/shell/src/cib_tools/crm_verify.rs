@@ -11,6 +11,7 @@ use crate::source::{Source, Unavailable};
 use cib_core::cib::Code;
 use cib_core::xml::{Document, Limits};
 use harness_client::clock::local_now;
+use harness_node::risks::Fault;
 use harness_tool::file::write_configuration;
 use policy_core::scheduler::model::Level;
 
@@ -116,7 +117,8 @@ fn verify(args: &Arguments, around: &Surroundings, output: &mut Output) -> Resul
     findings.schema.iter().for_each(|line| output.complain(line));
     let shown = findings.messages.clone();
     findings.messages.retain(|message| !checker::is_deprecation(message));
-    let verdict = findings.verdict();
+    let faults = Fault::all(&doc);
+    let verdict = if faults.is_empty() { findings.verdict() } else { Verdict::Wrong };
     // Outdated names still work, so they are only shown with `-VVV`: crmsh asks with `-VV`, and takes every line after
     // the first for an error.
     let is_text = !output.is_xml();
@@ -128,10 +130,12 @@ fn verify(args: &Arguments, around: &Surroundings, output: &mut Output) -> Resul
     for message in shown.iter().filter(is_shown).filter(|_| !unfit) {
         output.complain(&format!("{}: {}", checker::word(message.level), message.text));
     }
+    faults.iter().filter(|_| !quiet).for_each(|fault| output.complain(&format!("error: {fault}")));
     if is_text && verbosity > 0 && args.has("live-check") {
         let source = Source::of(around, args.value("socket"));
-        // They do not change the verdict.
-        let risks = source.node().map(|live| harness_client::risks::of(&doc, Some(live))).unwrap_or_default();
+        let mut risks = source.node().map(|live| harness_client::risks::of(&doc, Some(live))).unwrap_or_default();
+        // The others do not change the verdict.
+        risks.faults.clear();
         risks.lines().for_each(|line| output.complain(&format!("warning: {line}")));
     }
     let end = match verdict {
@@ -139,7 +143,7 @@ fn verify(args: &Arguments, around: &Surroundings, output: &mut Output) -> Resul
         Verdict::Doubtful => "Configuration may need attention",
         Verdict::Wrong => "Configuration invalid",
     };
-    if verdict == Verdict::Wrong && verbosity > 0 {
+    if findings.verdict() == Verdict::Wrong && verbosity > 0 {
         output.complain("error: CIB did not pass schema validation");
     }
     if !quiet {
