@@ -92,6 +92,8 @@ pub struct Replica {
     storage_failed: Vec<MemberId>,
     /// The number of nodes in the cluster, if every quorum is more than half of them.
     voters: Option<usize>,
+    /// The absent nodes, if they can have quorum without the present ones.
+    rivals: Vec<MemberId>,
     /// Held requests of all members, in order. They are sent again in a membership with quorum whose copies are equal.
     held: Vec<Held>,
     /// Local requests that wait, unsent, until it is known whether there is quorum.
@@ -149,6 +151,7 @@ impl Replica {
             unconfirmed: BTreeMap::new(),
             storage_failed: Vec::new(),
             voters: None,
+            rivals: Vec::new(),
             held: Vec::new(),
             postponed: Vec::new(),
             minority: Minority::with(tentative),
@@ -542,7 +545,7 @@ impl Replica {
         // Without quorum the epoch must not rise: the highest version wins a merge, and this copy would then overwrite
         // changes that the majority has acknowledged.
         let holder = if self.is_authoritative() { Holder::Member } else { Holder::Minority };
-        let attributes = self.before_tentative(from, number);
+        let (attributes, in_effect) = (self.before_tentative(from, number), self.tentative_in_effect(request));
         let earlier = self.snapshot_before_tool(request);
         let skips_patch = !self.follows_histories
             && earlier.is_none()
@@ -563,6 +566,7 @@ impl Replica {
         if let Some(before) = attributes {
             self.note_tentative(before);
         }
+        self.forget_overwritten(&in_effect);
         if outcome.changed {
             // Also if only the version rose, because an acknowledged version must not be lost.
             let after = self.cib.version();
@@ -734,6 +738,9 @@ impl Replica {
         self.keep_if_discarded(&fresh, choice);
         let configuration = |v: Version| (v.admin_epoch, v.epoch);
         let is_behind = self.history().is_some_and(|own| !own.contains(&choice.history));
+        if !is_behind && self.has_run_after(choice.owner) {
+            self.minority.changes.iter_mut().for_each(|change| change.overrule(&fresh));
+        }
         if is_behind
             || self.term.is_before(choice.term)
             || configuration(fresh.version()) > configuration(self.cib.version())
@@ -756,6 +763,12 @@ impl Replica {
                 configuration: true,
             }));
         }
+    }
+
+    /// Whether the offers show that this member has had quorum later than that one.
+    fn has_run_after(&self, other: MemberId) -> bool {
+        let authority = |member| self.offers.get(&member).map(|offer| offer.authority);
+        authority(self.config.member) > authority(other)
     }
 
     fn synchronized(&mut self, now: Duration, owner: Option<MemberId>) {

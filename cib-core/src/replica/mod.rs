@@ -245,6 +245,16 @@ pub enum Output {
         /// The text of the panic.
         why: String,
     },
+    /// Precedes the [`Output::Reply`] of a change that the other members were asked to store.
+    #[doc(hidden)]
+    Confirmed {
+        /// The id of the request.
+        id: RequestId,
+        /// The other members that have the change on disk.
+        holders: Vec<MemberId>,
+        /// Whether those are all other members.
+        is_complete: bool,
+    },
 }
 
 /// A change of the copy.

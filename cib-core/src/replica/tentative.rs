@@ -1,4 +1,4 @@
-//! A node attribute that was written without quorum: how it is stored, and how it is merged [CB-14.10].
+//! A tentative change of a node attribute or cluster property: how it is stored, and how it is merged [CB-14.10].
 
 use core::fmt;
 
@@ -8,12 +8,12 @@ use crate::xml::{Document, Style, XmlNode};
 const LINE_START: &str = "<!-- tentative ";
 const LINE_END: &str = " -->";
 
-/// A change of a permanent node attribute that no quorum has stored yet.
+/// A change of a permanent node attribute or a cluster property that is not committed yet.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Tentative {
-    /// The id of the node.
+    /// The id of the node; empty for a cluster property.
     pub node: String,
     /// The name of the attribute.
     pub name: String,
@@ -32,13 +32,19 @@ fn nodes(cib: &Document) -> impl Iterator<Item = XmlNode> {
     cib.path(cib.root(), &["configuration", "nodes"]).into_iter().flat_map(|all| cib.children(all))
 }
 
+/// The elements whose sets can have tentative changes, each with its [id](Tentative::node).
+fn owners(cib: &Document) -> impl Iterator<Item = (&str, XmlNode)> {
+    let properties = cib.path(cib.root(), &["configuration", "crm_config"]).map(|section| ("", section));
+    nodes(cib).filter_map(|node| Some((cib.id(node)?, node))).chain(properties)
+}
+
 impl Tentative {
-    /// All attributes of a document, as if they had just been created.
+    /// All attributes and properties of a document, as if they had just been created.
     pub(super) fn all(cib: &Document) -> Vec<Tentative> {
         let read = |pair| {
             let set = cib.parent(pair)?;
             Some(Tentative {
-                node: cib.id(cib.parent(set)?)?.to_owned(),
+                node: cib.id(cib.parent(set)?).unwrap_or_default().to_owned(),
                 name: cib.attr(pair, "name")?.to_owned(),
                 value: cib.attr(pair, "value").map(str::to_owned),
                 base: None,
@@ -47,7 +53,7 @@ impl Tentative {
                 set: cib.id(set)?.to_owned(),
             })
         };
-        let sets = nodes(cib).flat_map(|node| cib.children(node));
+        let sets = owners(cib).flat_map(|(_, owner)| cib.children(owner));
         sets.flat_map(|set| cib.children_named(set, "nvpair")).filter_map(read).collect()
     }
 
@@ -86,7 +92,7 @@ impl Tentative {
 
     /// Whether `cib` has this change. `None` if it has another one of the same attribute, or lacks the node.
     pub(super) fn is_in(&self, cib: &Document) -> Option<bool> {
-        let node = nodes(cib).find(|&node| cib.id(node) == Some(&self.node))?;
+        let (_, node) = owners(cib).find(|(id, _)| *id == self.node)?;
         let named = pairs::named(cib, node, &self.kind, &self.name);
         let present = match named.iter().find(|&&pair| cib.id(pair) == Some(&self.id)) {
             Some(&pair) => cib.attr(pair, "value"),
@@ -97,19 +103,29 @@ impl Tentative {
         (has_it || present == self.base.as_deref()).then_some(has_it)
     }
 
+    /// Makes this change replace the value that `cib` has, instead of conflicting with it.
+    pub(super) fn overrule(&mut self, cib: &Document) {
+        if self.name != super::DISCARDED && self.is_in(cib).is_none() {
+            self.base = Tentative::all(cib).into_iter().find(|it| it.id == self.id).and_then(|it| it.value);
+        }
+    }
+
     /// The request that makes this change.
     pub(super) fn request(&self) -> Request {
+        let (section, owner) = if self.node.is_empty() { ("crm_config", "crm_config") } else { ("nodes", "node") };
         let Some(value) = &self.value else {
             let mut pair = Document::new("nvpair");
             pair.set_attr(pair.root(), "id", &self.id);
-            return Request::new(Operation::Delete).section("nodes").input(pair);
+            return Request::new(Operation::Delete).section(section).input(pair);
         };
-        let mut doc = Document::new("node");
+        let mut doc = Document::new(owner);
         let node = doc.root();
-        doc.set_attr(node, "id", &self.node);
+        if !self.node.is_empty() {
+            doc.set_attr(node, "id", &self.node);
+        }
         let set = pairs::set(&mut doc, node, &self.kind, &self.set);
         pairs::append(&mut doc, set, &self.id, &self.name, value);
-        Request::new(Operation::Modify).section("nodes").input(doc)
+        Request::new(Operation::Modify).section(section).input(doc)
     }
 
     /// Those in the comments at the end of a stored file.

@@ -364,7 +364,7 @@ fn nobody_waits_for_the_disk_of_a_member_that_cannot_store() {
     unable(&mut cluster, &[1, 2, 3]);
     cluster.bump(1, 2);
     cluster.step();
-    assert_eq!(cluster.replies.len(), 2, "a change that is made is acknowledged although nobody can store it");
+    assert_eq!(cluster.replies.len(), 2, "a change that is made is answered although nobody can store it");
 }
 
 /// A member that died is back before anybody noticed, with what was on its disk: the configuration, and no status

@@ -1,4 +1,4 @@
-//! Node attributes that are written without quorum [CB-14.10].
+//! Node attributes that agents write without quorum, or while absent nodes can have one [CB-14.10].
 
 use crate::cluster::Cluster;
 use cib_core::cib::{CallOptions, Code, Operation, Request, pairs};
@@ -54,6 +54,33 @@ impl Cluster {
     fn majority_sets(&mut self, name: &str, value: &str) {
         self.form_view(&[1, 2, 3]);
         self.replica(1).handle_request(NOW, RequestId(1), set(name, value));
+        self.settle();
+    }
+
+    /// One of two members has quorum alone, as with an arbiter.
+    fn run_alone(&mut self, at: u32) {
+        self.replica(at).set_rivals(vec![MemberId(1 - at)]);
+        self.form_view(&[at]);
+        self.replica(at).handle_quorum(NOW, true);
+        self.settle();
+    }
+
+    fn agent_writes(&mut self, at: u32, request: Request) {
+        self.replica(at).handle_agent_request(NOW, RequestId(1), request, false);
+        self.settle();
+    }
+
+    fn client_writes(&mut self, at: u32, request: Request) {
+        self.replica(at).handle_request(NOW, RequestId(1), request);
+        self.settle();
+    }
+
+    /// Member 0 has lost power, and returns.
+    fn reunite(&mut self) {
+        *self.replica(0) = self.boot(0);
+        self.replica(1).set_rivals(Vec::new());
+        self.form_view(&[0, 1]);
+        (0..2).for_each(|at| self.replica(at).handle_quorum(NOW, true));
         self.settle();
     }
 
@@ -118,4 +145,42 @@ fn everything_else_needs_quorum() {
     c.replica(0).handle_request(NOW, RequestId(1), set("data", "by hand"));
     c.settle();
     assert_eq!(c.results, [Err(Code::NoQuorum); 4]);
+}
+
+#[test]
+fn an_agent_on_a_stale_member_decides_no_merge_and_its_writes_are_kept() {
+    let mut c = Cluster::after([]);
+    c.run_alone(0);
+    c.client_writes(0, set("data", "by hand"));
+    c.run_alone(1);
+    let mut section = Document::new("crm_config");
+    let root = section.root();
+    pairs::put(&mut section, root, "cluster_property_set", "p", "primary", "n2");
+    let property = Request::new(Operation::Modify).section("crm_config").input(section);
+    [set("data", "agent"), set("score", "5"), property].into_iter().for_each(|request| c.agent_writes(1, request));
+    c.reunite();
+    assert_eq!([c.value(0, "data"), c.value(0, "score")], [Some("by hand"), Some("5")]);
+    assert_eq!(c.replicas[&0].cib().select("//crm_config//nvpair[@value='n2']").len(), 1);
+    assert!(c.superseded == ["data"] && !c.disks[&1].contains("tentative"));
+}
+
+#[test]
+fn between_agents_the_member_that_ran_last_wins() {
+    let mut c = Cluster::after([]);
+    c.run_alone(0);
+    ["1", "2", "earlier"].into_iter().for_each(|value| c.agent_writes(0, set("data", value)));
+    c.run_alone(1);
+    c.agent_writes(1, set("data", "later"));
+    c.reunite();
+    assert_eq!([c.value(0, "data"), c.value(1, "data")], [Some("later"); 2]);
+}
+
+#[test]
+fn an_agents_write_that_a_client_has_undone_stays_undone() {
+    let mut c = Cluster::after([]);
+    c.run_alone(1);
+    c.agent_writes(1, set("data", "agent"));
+    c.client_writes(1, set("data", "old"));
+    c.reunite();
+    assert_eq!(c.value(0, "data"), Some("old"));
 }

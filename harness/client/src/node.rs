@@ -20,8 +20,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
 const SETTLING: Duration = Duration::from_secs(1);
 
 const UNCERTAIN: &str = "The change may have been made anyway: check before you repeat it.";
-const NOWHERE: &str = "The change is made, but no node can store it, and it is lost if all of them stop before one \
-    can: `crm status` says what is wrong with their disks.";
+const UNSTORED: &str = "The change is in effect, but too few nodes have stored it, so it may be lost. Repair the disks \
+    and start the nodes that `crm status` names, then repeat the command.";
 const NO_QUORUM: &str = "Without quorum the configuration cannot be changed. Start the missing nodes. If they are \
     switched off and stay off, lower the expected votes first: `corosync-quorumtool -e VOTES`.";
 
@@ -198,8 +198,29 @@ impl NodeClient {
         }
     }
 
-    /// Queries or changes its CIB. When this returns, a change is on disk.
+    /// Queries or changes its CIB. A change that succeeds is stored. One that fails with [`Code::CibSave`] is in
+    /// effect, but may be lost.
     pub fn perform(&self, request: &CibRequest) -> Result<CibResponse, ClientError> {
+        let response = self.send(request);
+        if request.operation.modifies() {
+            warn(&response);
+        }
+        response
+    }
+
+    /// For a command that has found nothing to change: fails with [`Code::CibSave`] if too few nodes have stored the
+    /// configuration. The command needs neither quorum nor the right to write.
+    pub fn confirm_stored(&self, client: &str) -> Result<Result<(), Code>, ClientError> {
+        let nothing = CibRequest::new(Operation::Modify).section("crm_config").input(Document::new("crm_config"));
+        let response = self.send(&CibRequest { client: Some(client.to_owned()), ..nothing })?;
+        if response.result != Err(Code::CibSave) {
+            return Ok(Ok(()));
+        }
+        eprintln!("{UNSTORED}");
+        Ok(response.result)
+    }
+
+    fn send(&self, request: &CibRequest) -> Result<CibResponse, ClientError> {
         let mut request = request.clone();
         if let (None, Some(user)) = (&request.user, &self.user) {
             request.groups = groups_of(user);
@@ -208,11 +229,10 @@ impl NodeClient {
         if request.operation.modifies() && clock::calendar().is_none() {
             request.written = Some(jiff::ZonedDateTime::now().strftime("%a %b %e %H:%M:%S %Y").to_string());
         }
-        let answer = self.ask(Request::Cib { command: request.to_message().write() });
-        if request.operation.modifies() {
-            self.warn(&answer);
+        if let Some(client) = request.client.as_mut().filter(|name| !name.contains('/') && is_run_by_agent()) {
+            client.push_str(harness_node::agent_writes::SUFFIX);
         }
-        match answer? {
+        match self.ask(Request::Cib { command: request.to_message().write() })? {
             Answer::Cib { code, output } => {
                 let output = output.map(|text| Document::parse_with(&text, &Limits::file())).transpose();
                 let output = output.map_err(|error| ClientError::Refused(error.to_string()))?;
@@ -220,25 +240,6 @@ impl NodeClient {
             }
             _ => Err(ClientError::unexpected_reply()),
         }
-    }
-
-    /// Warns on standard error if the outcome of a change is unknown, if it lacks quorum, or if it is not durable.
-    fn warn(&self, answer: &Result<Answer, ClientError>) {
-        match answer {
-            // The request may have been applied before the connection broke, so it is never resent automatically.
-            Err(ClientError::Connection(_)) => eprintln!("{UNCERTAIN}"),
-            Ok(Answer::Cib { code, .. }) if *code == Code::Ecomm.legacy() => eprintln!("{UNCERTAIN}"),
-            Ok(Answer::Cib { code, .. }) if *code == Code::NoQuorum.legacy() => eprintln!("{NO_QUORUM}"),
-            Ok(Answer::Cib { code: 0, .. }) if self.is_stored_nowhere() => eprintln!("{NOWHERE}"),
-            _ => {}
-        }
-    }
-
-    /// Whether no member can store changes.
-    fn is_stored_nowhere(&self) -> bool {
-        let failing = self.failing_disks();
-        let fails = |name: &String| failing.iter().any(|failing| failing.eq_ignore_ascii_case(name));
-        !failing.is_empty() && self.status().is_ok_and(|report| report.online.iter().all(fails))
     }
 
     /// The transient attributes of all nodes, or only those with this name.
@@ -276,7 +277,9 @@ impl NodeClient {
     /// meantime stay.
     pub fn write(&self, before: &Document, after: &Document, client: &str) -> Result<Result<(), Code>, ClientError> {
         let send = |before: &Document| {
-            let Some(patch) = diff_without_version(before, after, Ordered::No) else { return Ok(Ok(())) };
+            let Some(patch) = diff_without_version(before, after, Ordered::No) else {
+                return self.confirm_stored(client);
+            };
             let mut request = CibRequest::new(Operation::Patch).input(patch.document().clone());
             request.client = Some(client.to_owned());
             self.perform(&request).map(|ended| ended.result)
@@ -286,9 +289,11 @@ impl NodeClient {
         if result == Err(Code::SchemaValidation)
             && let Some(before) = with_new_option_set(before, after)
         {
-            result = send(&before)?.or(result);
+            result = send(&before)?.or_else(|code| if code == Code::CibSave { Err(code) } else { result });
         }
-        for (node, name) in settings::lapsed(before, after).into_iter().filter(|_| result.is_ok()) {
+        for (node, name) in
+            settings::lapsed(before, after).into_iter().filter(|_| matches!(result, Ok(()) | Err(Code::CibSave)))
+        {
             self.update(Update::new(name, None, &node), None)?;
         }
         Ok(result)
@@ -321,6 +326,24 @@ impl NodeClient {
         }
         Ok(())
     }
+}
+
+/// Warns on standard error if the outcome of a change is unknown, if it lacks quorum, or if it is not durable.
+fn warn(response: &Result<CibResponse, ClientError>) {
+    match response.as_ref().map(|response| response.result) {
+        // The request may have been applied before the connection broke, so it is never resent automatically.
+        Err(ClientError::Connection(_)) | Ok(Err(Code::Ecomm)) => eprintln!("{UNCERTAIN}"),
+        Ok(Err(Code::NoQuorum)) => eprintln!("{NO_QUORUM}"),
+        Ok(Err(Code::CibSave)) => eprintln!("{UNSTORED}"),
+        _ => {}
+    }
+}
+
+/// Whether a resource agent or an alert agent has started this process.
+fn is_run_by_agent() -> bool {
+    ["OCF_RESOURCE_INSTANCE", "CRM_alert_kind"]
+        .iter()
+        .any(|name| std::env::var_os(name).is_some_and(|it| !it.is_empty()))
 }
 
 /// `before` with an empty set of cluster options, if only `after` has that set.

@@ -4,6 +4,7 @@ use super::change::{self, Draft};
 use super::forecast::{Forecast, predict};
 use super::locked;
 use super::snapshot::State;
+use cib_core::cib::Code;
 use cib_core::crmsh::Running;
 use cib_core::xml::Document;
 use harness_client::NodeClient;
@@ -19,13 +20,15 @@ const KEPT: usize = 50;
 const STOPPING: Duration = Duration::from_secs(15 * 60);
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
-/// Why a change was not made.
+/// Why a change was not made, or was not acknowledged.
 #[derive(Debug)]
 pub(super) enum ApplyError {
     /// A resource that had to stop first is still running.
     Runs,
     /// The node's reason.
     Refused(String),
+    /// The change is in effect, but too few nodes have stored it.
+    Unstored,
 }
 
 /// The description of a change.
@@ -89,15 +92,26 @@ impl UndoLog {
 fn write(live: &NodeClient, before: &Document, after: &Document) -> Result<(), ApplyError> {
     match live.write(&change::without_status(before), &change::without_status(after), "console") {
         Ok(Ok(())) => Ok(()),
+        Ok(Err(Code::CibSave)) => Err(ApplyError::Unstored),
         Ok(Err(code)) => Err(ApplyError::Refused(code.text().to_owned())),
         Err(error) => Err(ApplyError::Refused(error.to_string())),
     }
 }
 
+/// Fails unless a change is in effect, so that its next step can follow.
+fn in_effect<T>(result: Result<T, ApplyError>) -> Result<Result<T, ApplyError>, ApplyError> {
+    match result {
+        Ok(_) | Err(ApplyError::Unstored) => Ok(result),
+        Err(error) => Err(error),
+    }
+}
+
 fn finish(live: &NodeClient, before: &Document, after: &Document, orders: Vec<Request>) -> Result<Instant, ApplyError> {
-    write(live, before, after)?;
+    // Orders alone, such as a cleanup, do not depend on the disks.
+    let has_only_orders = !orders.is_empty() && change::configuration(before) == change::configuration(after);
+    let stored = if has_only_orders { Ok(()) } else { in_effect(write(live, before, after))? };
     live.submit_all(orders).map_err(|error| ApplyError::Refused(error.to_string()))?;
-    Ok(Instant::now())
+    stored.map(|()| Instant::now())
 }
 
 /// Applies a change to the CIB `before`. If resources have to stop first, it continues in the background, and sets
@@ -116,18 +130,19 @@ pub(super) fn make(
         _ = same.foreseen.set(predict(&same.before, &after).unwrap_or_default())
     });
     if draft.halts.is_empty() {
-        let sent = finish(&live, &before, &draft.after, draft.orders)?;
-        record.sent.get_or_init(|| Ok(sent));
+        let sent = in_effect(finish(&live, &before, &draft.after, draft.orders))?;
+        record.sent.get_or_init(|| sent);
         return Ok(());
     }
     // The resources stop under their old configuration. Deleted while running, they would become orphans.
     let halted = draft.halted(&before);
-    write(&live, &before, &halted)?;
+    // The last step says whether the whole change is stored.
+    _ = in_effect(write(&live, &before, &halted))?;
     let record = record.clone();
     harness_drive::threads::spawn_or_run("change", move || {
         let sent = match await_stop(&live, &draft.halts) {
             true => finish(&live, &halted, &draft.after, draft.orders),
-            false => write(&live, &halted, &before).and(Err(ApplyError::Runs)),
+            false => in_effect(write(&live, &halted, &before)).and(Err(ApplyError::Runs)),
         };
         record.sent.get_or_init(|| sent);
     });

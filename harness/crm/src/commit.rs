@@ -38,7 +38,7 @@ impl Session {
         if !self.has_changes() {
             self.inform("apparently there is nothing to commit");
             self.inform("try changing something first");
-            return Ok(());
+            return self.store.confirm_stored().map_err(Error::general);
         }
         self.with_copy(|copy| copy.renew_options());
         let primitives = self.copy().objects().iter().any(|object| object.keyword == Keyword::Primitive);

@@ -6,7 +6,7 @@ use cib_core::xml::{Document, Style, XmlNode};
 
 use super::error::{Error, Result, fail};
 use super::session::Session;
-use super::verbs::{on_cib, write};
+use super::verbs::{on_cib, write_if_changed};
 
 pub(super) fn nodes(cib: &Document) -> Vec<XmlNode> {
     let section = cib.path(cib.root(), &["configuration", "nodes"]);
@@ -125,5 +125,5 @@ fn standby_until_reboot(session: &mut Session, words: &[String]) -> Result {
         pairs::named(&cib, node, "instance_attributes", "standby").into_iter().for_each(|pair| cib.remove(pair));
     }
     names.iter().try_for_each(|name| super::live::transient(session, name, "standby", Some("on".to_owned())))?;
-    write(session, &mut cib)
+    write_if_changed(session, &mut cib)
 }

@@ -13,6 +13,7 @@ use super::levels::{Child, Command, level};
 use super::options::Options;
 use super::store::Store;
 use harness_client::resource_agents::SystemAgents;
+use harness_shell::internal::unstored;
 
 /// The state of the shell.
 pub(super) struct Session {
@@ -35,6 +36,8 @@ pub(super) struct Session {
     copy: Option<Configuration<'static>>,
     /// The CIB from which the working copy was made. A commit writes the differences to it.
     origin: Option<Document>,
+    /// Whether a command has edited the working copy since it was made, even if that has changed nothing.
+    was_edited: bool,
     pub(super) agents: &'static SystemAgents,
     /// The path of the present or last command, for messages.
     current: String,
@@ -61,6 +64,7 @@ impl Session {
             levels: Vec::new(),
             copy: None,
             origin: None,
+            was_edited: false,
             // This is kept until the program ends, because working copies refer to it.
             agents: Box::leak(Box::default()),
             current: "None".to_owned(),
@@ -176,7 +180,16 @@ impl Session {
             return;
         }
         let result = self.run_words(&line);
+        self.end_command(result);
+    }
+
+    /// Prints the error of a command. It also fails if a change that it has made may be lost.
+    fn end_command(&mut self, result: Result) {
         self.failed |= self.report(result).is_err();
+        if unstored::take() {
+            self.print_error(Error::general(unstored::ERROR));
+            self.failed = true;
+        }
     }
 
     /// Enters the levels that a line names, and runs its command.
@@ -289,14 +302,16 @@ impl Session {
 
     /// Leaves every level, as at the end of the session.
     pub(super) fn leave_all(&mut self) {
-        self.failed |= self.leave_to(0).is_err();
+        let result = self.leave_to(0);
+        self.end_command(result);
         super::shadow::remove_temporary(self);
     }
 
     /// Commits pending changes. At a terminal the user is asked first.
     fn leave_configure(&mut self) -> Result {
         if !self.has_changes() {
-            return Ok(());
+            let was_edited = std::mem::take(&mut self.was_edited);
+            return if was_edited { self.report(self.store.confirm_stored().map_err(Error::general)) } else { Ok(()) };
         }
         if self.interactive && !self.ask("There are changes pending. Do you want to commit them") {
             self.copy = None;
@@ -340,7 +355,7 @@ impl Session {
     fn make_copy(&mut self, cib: &Document) {
         let mut copy = Configuration::with_agents(cib, self.agents, self.options.preferences());
         let messages = copy.take_messages();
-        self.copy = Some(copy);
+        (self.copy, self.was_edited) = (Some(copy), false);
         self.print(messages);
     }
 
@@ -426,6 +441,8 @@ impl Session {
 
     /// Makes a change to the working copy that may be refused, and prints its messages.
     pub(super) fn change_copy(&mut self, change: impl FnOnce(&mut Configuration<'static>) -> bool) -> Result {
-        ok_if(self.with_copy(change))
+        let is_done = self.with_copy(change);
+        self.was_edited |= is_done;
+        ok_if(is_done)
     }
 }

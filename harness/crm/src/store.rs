@@ -121,6 +121,11 @@ impl Store {
         Ok(())
     }
 
+    /// For a command that has found nothing to change.
+    pub(super) fn confirm_stored(&self) -> Result<(), StoreError> {
+        self.source().confirm_stored("crm").map_err(|error| StoreError::Change { error })
+    }
+
     /// Changes the CIB from `before` to `after`, without what would overrule the new settings. Changes of others stay,
     /// if they are in other places.
     pub(super) fn change(&self, before: &Document, after: &mut Document) -> Result<(), StoreError> {

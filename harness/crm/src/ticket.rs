@@ -6,7 +6,7 @@ use cib_core::xml::{Document, XmlNode};
 use super::error::{Error, Result, fail};
 use super::session::Session;
 use super::store::StoreError;
-use super::verbs::write;
+use super::verbs::write_if_changed;
 use harness_client::clock::local_now;
 use harness_shell::internal::source::Unavailable;
 
@@ -98,5 +98,5 @@ pub(super) fn ticket(session: &mut Session, arguments: &[String]) -> Result {
         "activate" => cib.set_attr(ticket, "standby", "false"),
         _ => cib.remove(ticket),
     }
-    write(session, &mut cib)
+    write_if_changed(session, &mut cib)
 }

@@ -25,6 +25,8 @@ pub(super) fn run(session: &mut Session, level: &str, verb: &str, arguments: &[S
     let outcome = outcome.ok_or("No such command")?;
     if outcome.changed {
         write(session, &mut cib)?;
+    } else if outcome.done && verb != "status-attr" && arguments.get(1).is_none_or(|word| word != "show") {
+        session.store.confirm_stored().map_err(Error::general)?;
     }
     tell(session, outcome.said);
     ok_if(outcome.done)
@@ -81,7 +83,15 @@ fn tell(session: &mut Session, said: Vec<Said>) {
 }
 
 /// Writes a CIB that was read just now.
-pub(super) fn write(session: &mut Session, cib: &mut Document) -> Result {
+fn write(session: &mut Session, cib: &mut Document) -> Result {
     session.store.write(cib).map_err(|error| Error::Tool(error.to_string()))?;
     super::live::wait_if_requested(session)
+}
+
+/// The same for a command on the status. If it changes nothing, it does not depend on the disks.
+pub(super) fn write_if_changed(session: &mut Session, cib: &mut Document) -> Result {
+    if session.store.last_read().as_ref() == Some(cib) {
+        return super::live::wait_if_requested(session);
+    }
+    write(session, cib)
 }

@@ -60,6 +60,7 @@ impl Node {
 
     /// A node whose parts have not exchanged their first outputs yet.
     pub(crate) fn assemble(mut config: NodeConfig, stored: &Stored, now: Duration) -> Result<Node, NodeError> {
+        let stored = &*stored.checked(&config, now)?;
         config.begin_incarnation(stored.ring_sequence(), now);
         config.check_names()?;
         let releases = upgrade::Members::of(&config, stored.format())?;

@@ -79,6 +79,10 @@ pub mod signals {
 pub mod simulated {
     pub use crate::simulated::*;
 }
+pub mod unstored {
+    pub use crate::unstored::{ERROR, take};
+}
+
 pub mod source {
     pub use crate::source::*;
 }

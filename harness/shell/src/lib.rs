@@ -37,6 +37,7 @@ mod startup;
 pub mod state;
 mod texts;
 pub mod travel;
+mod unstored;
 
 /// A tokio runtime on the calling thread.
 fn runtime() -> std::io::Result<tokio::runtime::Runtime> {

@@ -3,7 +3,8 @@
 use super::cib_tools::tool::{Arguments, Finished};
 use super::page::{Head, page};
 use crate::failure::Failure;
-use cib_core::cib::exit_text;
+use crate::unstored;
+use cib_core::cib::{Code, exit_text};
 use cib_core::xml::{Document, Kind, Style, XmlNode};
 use policy_core::display::report::{Chunk, Report, printable};
 
@@ -202,6 +203,9 @@ impl Output {
 
     /// Returns the output with this exit code.
     pub fn finish(mut self, code: u8) -> Finished {
+        if code == 0 && unstored::is_due() {
+            return self.refuse(unstored::ERROR, Code::CibSave.exit());
+        }
         match self.form {
             Form::None => Finished { code, ..Finished::default() },
             Form::Text | Form::Html => {

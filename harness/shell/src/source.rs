@@ -12,6 +12,7 @@ use cib_core::xml::{Document, Limits};
 
 use super::cib_tools::tool::{Surroundings, Unreadable};
 use super::shadow::Shadow;
+use super::unstored::defer;
 use harness_client::{CibResponse, ClientError, NodeClient};
 use harness_drive::users::groups_of;
 use harness_tool::file;
@@ -200,11 +201,16 @@ impl Source {
     /// they are in other places.
     pub fn change(&self, before: &Document, after: &Document, client: &str) -> Result<(), Unavailable> {
         if let Source::Node(live) = self {
-            return live.write(before, after, client)?.map_err(Unavailable::Refused);
+            return defer(live.write(before, after, client)?).map_err(Unavailable::Refused);
         }
         let Some(patch) = diff_without_version(before, after, Ordered::Yes) else { return Ok(()) };
         let request = CibRequest { client: Some(client.to_owned()), ..CibRequest::new(Operation::Patch) };
         self.perform(&request.input(patch.document().clone()))?.result.map_err(Unavailable::Refused)
+    }
+
+    /// For a command that has found nothing to change. It fails if too few nodes have stored what it found.
+    pub fn confirm_stored(&self, client: &str) -> Result<(), Unavailable> {
+        self.node().map_or(Ok(()), |live| defer(live.confirm_stored(client)?).map_err(Unavailable::Refused))
     }
 
     /// Reads it, and makes the changes that `edit` makes to the document.
@@ -221,7 +227,13 @@ impl Source {
         if !settings::is_twofold(name) {
             return Ok(Vec::new());
         }
-        self.edit(client, |cib| cib.find_id(cib.root(), id).map_or_else(Vec::new, |pair| settings::enforce(cib, pair)))
+        let before = self.read()?;
+        let mut after = before.clone();
+        let said = after.find_id(after.root(), id).map_or_else(Vec::new, |pair| settings::enforce(&mut after, pair));
+        if after != before {
+            self.change(&before, &after, client)?;
+        }
+        Ok(said)
     }
 
     /// Replaces the content of a file by a document as text. Refused for a running cluster, which is only changed by
@@ -237,7 +249,7 @@ impl Source {
     pub(crate) fn perform(&self, request: &CibRequest) -> Result<CibResponse, Unavailable> {
         match self {
             Source::File(stored) => stored.perform(request),
-            Source::Node(live) => Ok(live.perform(request)?),
+            Source::Node(live) => Ok(live.perform(request).map(|it| CibResponse::new(defer(it.result), it.output))?),
             Source::Elsewhere => Err(Unavailable::Elsewhere),
         }
     }

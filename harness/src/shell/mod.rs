@@ -140,7 +140,12 @@ fn start(command: &Command, args: &[String]) -> ExitCode {
             return ExitCode::SUCCESS;
         }
     }
-    (command.run)(args)
+    let code = (command.run)(args);
+    if code == ExitCode::SUCCESS && internal::unstored::take() {
+        eprintln!("{}: {}", command.name, internal::unstored::ERROR);
+        return ExitCode::FAILURE;
+    }
+    code
 }
 
 /// Runs the subcommand that `args` (with the program's name first) asks for.

@@ -1,7 +1,7 @@
 //! A node's files after a crash at any point of writing. Acknowledged changes must be there; for others, the old or the
 //! new state, but never a mixture and never nothing.
 
-use cib_core::cib::{Operation, Request as CibRequest};
+use cib_core::cib::{Code, Operation, Request as CibRequest};
 use cib_core::xml::Document;
 use harness::drive::node::Disk;
 use harness::node::{Node, NodeConfig, Output, Persist, Reply, Request, Stored, empty_cib};
@@ -254,7 +254,8 @@ fn a_write_that_fails_comes_again_and_a_tool_is_not_kept_for_ever() {
         alone.node.handle_unstored(alone.now, "/state: full");
     }
     alone.rest(Duration::from_millis(1));
-    assert_eq!(alone.replies.len(), 1, "the change is made");
+    std::assert_matches!(alone.replies[..], [Reply::Cib { result: Err(Code::CibSave), .. }]);
+    assert_eq!(value(&alone.node).as_deref(), Some("first"), "the change is in effect");
     alone.rest(Duration::from_secs(1));
     assert!(alone.store() > 0);
     alone.rest(Duration::from_secs(1));

@@ -137,11 +137,7 @@ pub const CHOICES: &[Choice] = &[
         in_manual: "`on-fail=ignore` on a stop",
         consequence: "a service that has failed to stop is started elsewhere, and runs twice. Use on-fail=fence \
             or block",
-        find: |m| {
-            resources(m, Kind::Primitive, "op stop on-fail=ignore", |m, r| {
-                !m[r].is(ResourceFlags::FENCE_DEVICE) && failure_response(m, r, Task::Stop, 0).0 == OnFail::Ignore
-            })
-        },
+        find: |m| resources(m, Kind::Primitive, "op stop on-fail=ignore", ignores_failed_stop),
     },
     Choice {
         key: "no-probes",
@@ -172,7 +168,7 @@ fn resources(m: &mut Model, kind: Kind, setting: &str, has: fn(&mut Model, Resou
     listed(ids).map(|ids| format!("{setting} ({ids})"))
 }
 
-fn configured(m: &Model, kind: Kind) -> Vec<ResourceIx> {
+pub(super) fn configured(m: &Model, kind: Kind) -> Vec<ResourceIx> {
     let all = m.top.iter().flat_map(|&top| m.family(top));
     all.filter(|&r| m[r].kind() == kind && !m[r].is(ResourceFlags::REMOVED)).collect()
 }
@@ -184,9 +180,13 @@ fn listed(items: BTreeSet<String>) -> Option<String> {
 }
 
 /// Fence devices and connections to remote hosts need no fencing by default, and do no harm if they run twice.
-fn skips_fencing(m: &mut Model, r: ResourceIx) -> bool {
+pub(super) fn skips_fencing(m: &mut Model, r: ResourceIx) -> bool {
     let exempt = ResourceFlags::NEEDS_FENCING | ResourceFlags::FENCE_DEVICE | ResourceFlags::REMOTE_CONNECTION;
     m.options.fencing_enabled && !m[r].flags.any(exempt)
+}
+
+pub(super) fn ignores_failed_stop(m: &mut Model, r: ResourceIx) -> bool {
+    !m[r].is(ResourceFlags::FENCE_DEVICE) && failure_response(m, r, Task::Stop, 0).0 == OnFail::Ignore
 }
 
 fn is_unmanaged_group(m: &Model, r: ResourceIx) -> bool {

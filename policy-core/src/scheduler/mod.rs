@@ -28,6 +28,8 @@ pub mod placement;
 pub(crate) mod planned;
 pub(crate) mod planner;
 mod prepare;
+#[doc(hidden)]
+pub mod safety_settings;
 mod schedule;
 pub(crate) mod sources;
 pub mod status;

@@ -20,7 +20,7 @@ pub(super) struct Unconfirmed {
     /// The members that have not confirmed it yet.
     awaited: Vec<MemberId>,
     /// The others that have it on disk.
-    stored: usize,
+    holders: Vec<MemberId>,
     /// From this time on, a majority is enough.
     deadline: Duration,
 }
@@ -51,12 +51,22 @@ impl Replica {
         }
         let awaits = |m: &MemberId| *m != origin && !self.storage_failed.contains(m);
         let awaited: Vec<MemberId> = self.peers.iter().copied().filter(awaits).collect();
-        if needs_confirmation && !awaited.is_empty() && self.unanswered.contains_key(&number) {
-            let (request, deadline) = (request.clone(), now + CONFIRMATION_TIMEOUT);
-            self.unconfirmed.insert(number, Unconfirmed { request, output, awaited, stored: 0, deadline });
-        } else {
+        if !needs_confirmation {
             self.reply(number, result, output);
+        } else if awaited.is_empty() {
+            self.reply_confirmed(number, Vec::new(), output);
+        } else if self.unanswered.contains_key(&number) {
+            let (request, deadline) = (request.clone(), now + CONFIRMATION_TIMEOUT);
+            self.unconfirmed.insert(number, Unconfirmed { request, output, awaited, holders: Vec::new(), deadline });
         }
+    }
+
+    fn reply_confirmed(&mut self, number: u64, holders: Vec<MemberId>, output: Option<Document>) {
+        if let Some(&id) = self.unanswered.get(&number) {
+            let is_complete = holders.len() + 1 >= self.peers.len();
+            self.replies.push(Output::Confirmed { id, holders, is_complete });
+        }
+        self.reply(number, Ok(()), output);
     }
 
     /// Another member has a request's effect on disk.
@@ -66,20 +76,18 @@ impl Replica {
             return;
         }
         let Some(unconfirmed) = self.unconfirmed.get_mut(&number) else { return };
-        let awaited = unconfirmed.awaited.len();
-        unconfirmed.awaited.retain(|&m| m != from);
         // Counts a member only once, although a resent request is confirmed again.
-        unconfirmed.stored += awaited - unconfirmed.awaited.len();
+        unconfirmed.holders.extend(unconfirmed.awaited.extract_if(.., |member| *member == from));
         self.answer_confirmed(now);
     }
 
     /// Sets the members with a storage failure, such as a full disk; this member may be among them. Changes are
-    /// acknowledged when all others have them on disk. If no member can store, they are acknowledged when applied.
+    /// answered when all others have them on disk, however few those are.
     #[doc(alias = "storage failure")]
     pub fn handle_unable(&mut self, now: Duration, storage_failed: &[MemberId]) {
         self.storage_failed = storage_failed.to_vec();
         for unconfirmed in self.unconfirmed.values_mut() {
-            // `stored` stays as it is: these members do not count towards a majority.
+            // `holders` stays as it is: these members do not count towards a majority.
             unconfirmed.awaited.retain(|m| !storage_failed.contains(m));
         }
         self.answer_confirmed(now);
@@ -92,6 +100,15 @@ impl Replica {
         self.voters = voters;
     }
 
+    /// Names the absent nodes if they can have quorum without the present ones. They would keep their grants, so the
+    /// withdrawal of a ticket fails with [`Code::NoQuorum`] until the status shows them as fenced or shut down. They
+    /// may also have newer changes, so the [writes of agents](Self::handle_agent_request) stay tentative.
+    #[doc(hidden)]
+    pub fn set_rivals(&mut self, rivals: Vec<MemberId>) {
+        self.minority.outdated |= rivals != self.rivals;
+        self.rivals = rivals;
+    }
+
     /// The earliest deadline of the changes that a majority has stored.
     pub(super) fn confirmation_deadline(&self) -> Option<Duration> {
         self.unconfirmed.values().filter(|u| self.is_majority(u)).map(|u| u.deadline).min()
@@ -101,15 +118,15 @@ impl Replica {
     fn is_majority(&self, unconfirmed: &Unconfirmed) -> bool {
         let here = usize::from(!self.storage_failed.contains(&self.config.member));
         // A strict majority of all nodes, not only of the present ones, intersects every later quorum.
-        self.voters.is_some_and(|nodes| (unconfirmed.stored + here) * 2 > nodes)
+        self.voters.is_some_and(|nodes| (unconfirmed.holders.len() + here) * 2 > nodes)
     }
 
     pub(super) fn answer_confirmed(&mut self, now: Duration) {
         let enough = |u: &Unconfirmed| u.awaited.is_empty() || (u.deadline <= now && self.is_majority(u));
         let ready = |(&number, u): (&u64, &Unconfirmed)| enough(u).then_some(number);
         for number in self.unconfirmed.iter().filter_map(ready).collect::<Vec<_>>() {
-            if let Some(Unconfirmed { output, .. }) = self.unconfirmed.remove(&number) {
-                self.reply(number, Ok(()), output);
+            if let Some(Unconfirmed { holders, output, .. }) = self.unconfirmed.remove(&number) {
+                self.reply_confirmed(number, holders, output);
             }
         }
     }

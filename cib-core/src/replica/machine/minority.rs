@@ -1,4 +1,5 @@
-//! Accepts node attributes without quorum, and commits them when there is quorum again [CB-14.10].
+//! Keeps the writes of agents from deciding a merge [CB-14.10]. They are tentative while this member has no quorum, or
+//! while absent nodes can have one of their own, and are committed afterwards.
 //!
 //! Only the writer knows of this. The other members see ordinary requests, so they may run any release.
 
@@ -8,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Replica;
 use crate::cib::{Code, Holder, Operation, Request};
+use crate::replica::tickets::Withdrawal;
 use crate::replica::{DISCARDED, MemberId, Output, Phase, RequestId, Tentative};
 use crate::xml::{Document, Style};
 
@@ -16,7 +18,7 @@ const REPLAY: RequestId = RequestId(u64::MAX);
 /// The client that commits, as `update-client` shows it.
 const CLIENT: &str = "crm_attribute";
 
-/// This member's writes without quorum.
+/// This member's tentative writes.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Minority {
     /// The changes that wait for quorum, one for each attribute.
@@ -25,9 +27,9 @@ pub(super) struct Minority {
     pub(super) outdated: bool,
     /// Requests that are tried as usual first.
     fallbacks: BTreeMap<RequestId, Request>,
-    /// Those that were sent again without quorum, and are not applied yet.
+    /// Those that were sent as tentative, and are not applied yet.
     sent: BTreeSet<RequestId>,
-    /// The change that is being written again, and whether with quorum.
+    /// The change that is being written again, and whether that commits it.
     replay: Option<(Tentative, bool)>,
 }
 
@@ -48,13 +50,38 @@ impl Replica {
         self.handle_request(now, id, request);
     }
 
+    /// As [`handle_request`](Self::handle_request), for an agent's change of the configuration. While there are
+    /// [rivals](Self::set_rivals) it is sent as the cluster's own, and its attributes and properties are tentative. If
+    /// it `may_lack_quorum`, [`handle_tentative`](Self::handle_tentative) applies too.
+    #[doc(hidden)]
+    pub fn handle_agent_request(&mut self, now: Duration, id: RequestId, request: Request, may_lack_quorum: bool) {
+        let is_allowed = || self.is_authoritative() || (may_lack_quorum && self.may_be_tentative(&request));
+        if !self.rivals.is_empty() && is_allowed() && Withdrawal::all(&self.cib, &request).is_empty() {
+            self.submit_tentative(id, request);
+        } else if may_lack_quorum {
+            self.handle_tentative(now, id, request);
+        } else {
+            self.handle_request(now, id, request);
+        }
+    }
+
+    fn submit_tentative(&mut self, id: RequestId, request: Request) {
+        self.minority.sent.insert(id);
+        self.submit(id, Request { client: self.config.own_clients.first().cloned(), ..request });
+    }
+
+    /// Whether this copy has every change that a quorum has acknowledged.
+    fn may_commit(&self) -> bool {
+        self.is_authoritative() && self.rivals.is_empty()
+    }
+
     /// Takes the replies that are not final, or not meant for the driver.
     pub(super) fn intercept(&mut self, output: Output) -> Option<Output> {
         let Output::Reply { id, result, .. } = output else { return Some(output) };
-        if let Some((change, with_quorum)) = self.minority.replay.take_if(|_| id == REPLAY) {
+        if let Some((change, commits)) = self.minority.replay.take_if(|_| id == REPLAY) {
             match result {
                 // The record is kept until a quorum has stored the change, because a merge can discard it until then.
-                Ok(()) if with_quorum => self.forget_tentative(&change),
+                Ok(()) if commits => self.forget_tentative(&change),
                 Ok(()) | Err(Code::Enxio | Code::NoQuorum | Code::Ecomm) => {}
                 Err(_) => self.supersede(change),
             }
@@ -66,8 +93,7 @@ impl Replica {
         }
         let refused = self.minority.fallbacks.remove(&id).filter(|_| result == Err(Code::NoQuorum));
         let Some(request) = refused.filter(|request| self.may_be_tentative(request)) else { return Some(output) };
-        self.minority.sent.insert(id);
-        self.submit(id, Request { client: self.config.own_clients.first().cloned(), ..request });
+        self.submit_tentative(id, request);
         None
     }
 
@@ -102,7 +128,20 @@ impl Replica {
         }
     }
 
-    /// Writes the next change again: with quorum to commit it, without only if a copy that lacks it was taken.
+    /// The tentative changes that a request with quorum could overwrite.
+    pub(super) fn tentative_in_effect(&self, request: &Request) -> Vec<Tentative> {
+        let may_overwrite =
+            self.is_authoritative() && !self.rivals.is_empty() && request.section.as_deref() != Some("status");
+        let is_in_effect = |change: &&Tentative| may_overwrite && change.is_in(&self.cib) == Some(true);
+        self.minority.changes.iter().filter(is_in_effect).cloned().collect()
+    }
+
+    /// Drops those of them that the request has overwritten. It may have restored the previous value on purpose.
+    pub(super) fn forget_overwritten(&mut self, in_effect: &[Tentative]) {
+        self.minority.changes.retain(|change| !in_effect.contains(change) || change.is_in(&self.cib) == Some(true));
+    }
+
+    /// Writes the next change again, to commit it or because a copy that lacks it was taken.
     pub(super) fn replay_tentative(&mut self) {
         // Conflicts can be detected only in the agreed copy. Changes are replayed one at a time, because each commit
         // raises the epoch that the next one's guard tests.
@@ -115,10 +154,10 @@ impl Replica {
                 // The coordinator adds the node when it joins.
                 None if change.name == DISCARDED && change.lacks_node(&self.cib) => {}
                 None => self.supersede(change),
-                Some(true) if !self.is_authoritative() => {}
+                Some(true) if !self.may_commit() => {}
                 Some(_) => {
                     let request = self.replay_of(&change);
-                    self.minority.replay = Some((change, self.is_authoritative()));
+                    self.minority.replay = Some((change, self.may_commit()));
                     return self.submit(REPLAY, request);
                 }
             }
@@ -131,14 +170,13 @@ impl Replica {
         let unchanged = format!("/cib[@admin_epoch={admin_epoch}][@epoch={epoch}]");
         let guard = Request::new(Operation::Modify).xpath(unchanged).input(Document::new("cib"));
         // The epoch must rise even if this copy has the change: another copy of the same epoch may lack it.
-        let bump = self.is_authoritative().then(|| Request::new(Operation::Bump));
+        let bump = self.may_commit().then(|| Request::new(Operation::Bump));
         let mut transaction = Document::new("cib_transaction");
         for request in [guard, change.request()].into_iter().chain(bump) {
             let message = request.to_message();
             transaction.copy(transaction.root(), &message, message.root());
         }
-        let client =
-            self.config.own_clients.first().filter(|_| !self.is_authoritative()).map_or(CLIENT, String::as_str);
+        let client = self.config.own_clients.first().filter(|_| !self.may_commit()).map_or(CLIENT, String::as_str);
         Request::new(Operation::Commit).input(transaction).from(&self.config.node_name, client)
     }
 

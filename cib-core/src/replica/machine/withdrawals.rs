@@ -26,8 +26,6 @@ pub(super) struct Withdrawals {
     uncommitted: Vec<Withdrawal>,
     /// How many repetitions are in flight.
     repeating: usize,
-    /// The absent nodes, if they can have quorum without the present ones.
-    rivals: Vec<MemberId>,
 }
 
 #[derive(Clone, Debug)]
@@ -42,13 +40,6 @@ impl Replica {
     /// disk, although it changes only the status.
     pub fn withdraws_ticket(&self, id: RequestId) -> bool {
         self.withdrawals.unanswered.contains_key(&id)
-    }
-
-    /// Names the absent nodes if they can have quorum without the present ones. They would keep their grants, so a
-    /// withdrawal fails with [`Code::NoQuorum`] until the status shows them as fenced or shut down.
-    #[doc(hidden)]
-    pub fn set_rivals(&mut self, rivals: Vec<MemberId>) {
-        self.withdrawals.rivals = rivals;
     }
 
     /// Whether a node has lost its status, and so its grants.
@@ -95,9 +86,11 @@ impl Replica {
             return Some(Err(Code::Ecomm));
         }
         let is_committed = |new| self.withdrawals.committed.iter().any(|known| known.covers(new));
-        if is_applied || (self.is_authoritative() && withdrawals.iter().all(is_committed)) {
+        // A failed disk may lack the epoch of the earlier withdrawal.
+        let is_stored = self.storage_failed.is_empty() && withdrawals.iter().all(is_committed);
+        if is_applied || (self.is_authoritative() && is_stored) {
             remember(&mut self.withdrawals.committed, &withdrawals, self.config.max_waiting);
-            let is_known = self.withdrawals.rivals.iter().all(|&member| self.is_down(member));
+            let is_known = self.rivals.iter().all(|&member| self.is_down(member));
             return Some(if is_known { Ok(()) } else { Err(Code::NoQuorum) });
         }
         remember(&mut self.withdrawals.uncommitted, &withdrawals, self.config.max_waiting);

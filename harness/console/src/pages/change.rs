@@ -398,6 +398,7 @@ fn carry_out(visit: &Context<'_>, snapshot: &Snapshot) -> Result<usize, Html> {
 pub(super) fn not_made(error: &ApplyError) -> Html {
     match error {
         ApplyError::Runs => t!("did-not-stop"),
+        ApplyError::Unstored => t!("unstored"),
         ApplyError::Refused(reason) => html! { span lang="en" { (reason) } },
     }
 }

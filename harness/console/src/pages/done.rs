@@ -6,7 +6,7 @@ use super::{Context, Page};
 use crate::forecast::moved;
 use crate::snapshot::Snapshot;
 use crate::texts::{self, t};
-use crate::undo::{Description, UndoRecord};
+use crate::undo::{ApplyError, Description, UndoRecord};
 use harness_node::journal::incident::find_incidents;
 use harness_node::journal::{Entry, Kind};
 use maud::{Html, html};
@@ -46,6 +46,7 @@ pub(super) fn page(visit: &Context<'_>, snapshot: &Snapshot) -> Option<Page> {
     let end = record.end.get();
     let moved = moved(&record.before, end.map_or(&snapshot.state, |(_, state)| state));
     let (mark, verdict) = match (record.sent.get(), end.and(record.foreseen.get())) {
+        (Some(Err(error @ ApplyError::Unstored)), _) => (Mark::Bad, not_made(error)),
         (Some(Err(error)), _) => (Mark::Bad, t!("not-made", reason = not_made(error))),
         (_, None) => (Mark::Busy, t!("at-work-on-it")),
         (_, Some(foreseen)) if moved == foreseen.places => (Mark::Good, t!("done")),

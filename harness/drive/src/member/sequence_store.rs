@@ -33,11 +33,15 @@ impl RingStore {
     /// The stored sequence. If there is none, makes a file with 0.
     ///
     /// # Errors
-    /// If the directory cannot be made or the file not read.
+    /// If the directory cannot be made, or the file cannot be read or is damaged.
     pub fn load(&self) -> Result<u64, RingError> {
         create_directory(&self.directory).map_err(|error| self.error(error))?;
-        match fs::read(self.path()).map(|bytes| bytes.first_chunk().copied()) {
-            Ok(Some(bytes)) => Ok(u64::from_ne_bytes(bytes)),
+        match fs::read(self.path()) {
+            // A crash leaves an empty file before the first number, but never a part of one.
+            Ok(bytes) if !bytes.is_empty() => bytes.first_chunk().copied().map(u64::from_ne_bytes).ok_or_else(|| {
+                let text = "the file is damaged, so the member could reuse a ring id: copy that of another member";
+                self.error(io::Error::new(io::ErrorKind::InvalidData, text))
+            }),
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(self.error(error)),
             _ => self.save(0).map(|()| 0),
         }

@@ -5,8 +5,9 @@ mod incarnation;
 pub(crate) mod node_names;
 
 use crate::wire::{self, PACEMAKERS};
+use harness_ownership::watchdogs::Votes;
 use policy_core::coordinator::controller::{self, FEATURE_SET, FeatureSet};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -109,6 +110,13 @@ pub enum NodeError {
     /// The value of this key is damaged, or in the format of a later release.
     #[error("the stored value of '{0}' is damaged, or was written by a later release")]
     UnreadableValue(String),
+    /// A file of the state directory is damaged, and the node is not safe without its number.
+    #[error("{file} in the state directory is damaged: check the disk, and copy that file from another node")]
+    #[non_exhaustive]
+    DamagedNumber {
+        /// The file's name.
+        file: String,
+    },
 }
 
 impl NodeConfig {
@@ -224,6 +232,28 @@ impl NodeConfig {
         let equal = self.totem.nodes.iter().all(|node| node.votes == 1);
         let expected = quorum.expected_votes == 0 || quorum.expected_votes as usize == nodes;
         (nodes > 0 && equal && expected && !fewer && quorum.device.is_none()).then_some(nodes)
+    }
+
+    /// The configured votes.
+    pub(crate) fn votes(&self) -> Votes {
+        let Config { nodes, quorum, .. } = &self.totem;
+        let default = u32::try_from(nodes.len().saturating_sub(1)).unwrap_or(u32::MAX);
+        let device = quorum.device.as_ref().map_or(0, |device| device.votes.unwrap_or(default));
+        Votes {
+            nodes: nodes.iter().map(|node| (node.id, node.votes)).collect(),
+            device,
+            expected: quorum.expected_votes,
+        }
+    }
+
+    /// Whether every possible quorum contains one of these nodes.
+    pub(crate) fn are_in_every_quorum(&self, nodes: &BTreeSet<u32>) -> bool {
+        let (votes, quorum) = (self.votes(), &self.totem.quorum);
+        let all = votes.nodes.values().chain([&votes.device]).copied().map(u64::from).sum();
+        let half_suffices =
+            quorum.two_node || quorum.auto_tie_breaker || quorum.last_man_standing || quorum.allow_downscale;
+        let needs_majority = !half_suffices && [0, all].contains(&votes.expected.into());
+        votes.are_in_every_quorum(nodes) || (needs_majority && 2 * votes.of(nodes) >= all)
     }
 
     /// The identity of its controller.

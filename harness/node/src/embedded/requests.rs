@@ -29,13 +29,14 @@ pub struct RequestId(u64);
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Outcome {
-    /// The change is in the storage of all present members, and survives their crash. The cluster may still be working
-    /// on it, such as starting a service.
+    /// The change is in the storage of all present members, or of a member of every quorum, and survives their crash.
+    /// The cluster may still be working on it, such as starting a service.
     Stored,
     /// Nothing was changed.
     Refused(RequestError),
     /// The change may have been made, or may still be: the node has lost the others, has waited for a minute, or has
-    /// ended. Later requests to this node take effect after it.
+    /// ended. Or it is in effect and may be lost, because too few members could store it. Later requests to this node
+    /// take effect after it.
     Unknown,
 }
 
@@ -74,6 +75,8 @@ struct Writes {
     error: Option<RequestError>,
     /// Whether a part of the request has taken effect, or may.
     has_effect: bool,
+    /// Whether a write is in effect, but too few members have stored it.
+    is_unstored: bool,
     /// Whether a write was computed from a configuration that has changed since.
     is_outdated: bool,
     /// What is wrong with the request. The writes then only confirm that the local copy was current.
@@ -90,7 +93,7 @@ impl Writes {
             return Outcome::Refused(if is_confirmed { refusal } else { RequestError::NoQuorum });
         }
         match self.error {
-            None if self.pending.is_empty() => Outcome::Stored,
+            None if self.pending.is_empty() && !self.is_unstored => Outcome::Stored,
             Some(error) if self.pending.is_empty() && !self.has_effect => Outcome::Refused(error),
             _ => Outcome::Unknown,
         }
@@ -98,6 +101,10 @@ impl Writes {
 
     /// `was_sent` says whether others may have seen the write.
     fn note(&mut self, result: Result<(), Code>, was_sent: bool) {
+        if result == Err(Code::CibSave) {
+            (self.has_effect, self.is_unstored) = (true, true);
+            return;
+        }
         self.has_effect |= result.is_ok() || (was_sent && result == Err(Code::Ecomm));
         self.is_outdated |= result == Err(Code::Enxio);
         self.error = self.error.take().or(result.err().map(|code| match code {
@@ -306,8 +313,17 @@ fn write(
     // The revocation of a ticket takes effect here even if it then fails for lack of quorum.
     let has_effect = pending.iter().any(|key| services.context(now).replica.withdraws_ticket(replica::RequestId(*key)));
     let deadline = now + WRITE_TIMEOUT;
-    let mut writes =
-        Writes { purpose, pending, error, has_effect, is_outdated: false, refusal: None, repeatable: None, deadline };
+    let mut writes = Writes {
+        purpose,
+        pending,
+        error,
+        has_effect,
+        is_unstored: false,
+        is_outdated: false,
+        refusal: None,
+        repeatable: None,
+        deadline,
+    };
     node.pump(now);
     for (key, result) in node.services.take_write_results(keys) {
         writes.pending.remove(&key);
@@ -316,8 +332,8 @@ fn write(
     writes
 }
 
-/// Makes a write that changes nothing. It succeeds when the configuration is stored with quorum, after all earlier
-/// writes of this node. The local copy alone may be stale, or on no disk yet.
+/// Makes a write that changes nothing. It succeeds with quorum, after all earlier writes of this node, however few
+/// members can store. The local copy alone may be stale.
 fn confirm_configuration(now: Duration, node: &mut Node) {
     node.services.write_cib(now, Writer::Client(0), &[CibWrite::merge("crm_config", |_, _| {})]);
 }

@@ -5,6 +5,7 @@
 pub(crate) mod acl_view;
 pub mod agent_writes;
 pub(crate) mod cleanup;
+pub(crate) mod durability;
 mod operation_history;
 pub(crate) mod permissions;
 mod session;

@@ -1,6 +1,7 @@
 //! The writes of a node to the CIB, from their submission to their answer.
 
-use super::agent_writes::admit_agent;
+use super::agent_writes::{Agent, admit_agent};
+use super::durability::{Durability, Need, explain_withdrawal};
 use crate::context::Context;
 use crate::outbox::Outbox;
 use crate::{Event, Reply};
@@ -37,10 +38,6 @@ impl Writer {
         matches!(self, Writer::Client(_) | Writer::Tool { .. })
     }
 
-    pub(crate) fn is_tool(self) -> bool {
-        matches!(self, Writer::Tool { .. })
-    }
-
     /// Whether its answer waits until the change is on disk.
     pub(crate) fn needs_disk(self) -> bool {
         matches!(self, Writer::Client(_) | Writer::Tool { durable: true, .. })
@@ -53,6 +50,7 @@ pub(crate) struct Requests {
     /// The id of the last one.
     last_id: u64,
     pending: BTreeMap<u64, Writer>,
+    durability: Durability,
     /// The results of clients' writes by their ids, if the driver takes them.
     results: Option<Vec<(u64, Result<(), Code>)>>,
     outbox: Outbox<Output>,
@@ -61,11 +59,11 @@ pub(crate) struct Requests {
 #[derive(Clone, Debug)]
 #[expect(clippy::large_enum_variant, reason = "a box would cost an allocation for each write")]
 pub(crate) enum Output {
-    /// For the replica. A `tentative` one is accepted without quorum.
+    /// For the replica, with the `agent` if one changes the configuration.
     Submit {
         id: RequestId,
         request: Request,
-        tentative: bool,
+        agent: Option<Agent>,
     },
     Send(NodeId, controller::Message),
     /// The write with this call of the controller has ended.
@@ -80,19 +78,27 @@ pub(crate) enum Output {
     },
     /// The answer to a tool.
     Reply(u64, Reply),
-    /// A request has failed for lack of quorum, although this node has it.
-    NoQuorum,
 }
 
 impl Default for Requests {
     fn default() -> Self {
-        Requests { last_id: 1, pending: BTreeMap::new(), results: None, outbox: Outbox::default() }
+        Requests {
+            last_id: 1,
+            pending: BTreeMap::new(),
+            durability: Durability::default(),
+            results: None,
+            outbox: Outbox::default(),
+        }
     }
 }
 
 impl Requests {
     pub(crate) fn outbox(&mut self) -> &mut Outbox<Output> {
         &mut self.outbox
+    }
+
+    pub(crate) fn durability(&mut self) -> &mut Durability {
+        &mut self.durability
     }
 
     /// Writes with all rights.
@@ -105,18 +111,29 @@ impl Requests {
         }
         let Some(request) = CibWrite::to_request(writes) else { return self.written(cx, writer, true) };
         match writer {
-            Writer::Client(_) => self.submit_for_client(cx, writer, request.from(&cx.config.name, "crm")),
+            Writer::Client(_) => self.submit_for_client(cx, writer, request.from(&cx.config.name, "crm"), None),
             _ => self.submit(cx, writer, request),
         }
     }
 
-    /// Sends a request of a tool or an administrator.
-    pub(crate) fn submit_for_client(&mut self, cx: &Context<'_>, writer: Writer, mut request: Request) {
+    /// Sends a request of a tool or an administrator. With a `need`, it fails if too few disks hold it.
+    pub(crate) fn submit_for_client(
+        &mut self,
+        cx: &Context<'_>,
+        writer: Writer,
+        mut request: Request,
+        need: Option<Need>,
+    ) {
         debug_assert!(writer.is_client(), "the node's own writes are not screened");
         let id = self.await_reply(writer);
-        let tentative = admit_agent(cx, &mut request);
+        let agent = admit_agent(cx, &mut request).filter(|_| need.is_some());
+        // An agent would fail its start or promotion, and a cluster with full disks could not recover its services.
+        let is_exempt = agent.is_some() && matches!(writer, Writer::Tool { .. });
+        if let Some(need) = need.filter(|_| !is_exempt) {
+            self.durability.follow(id, need);
+        }
         match self.screen(cx, request) {
-            Ok(request) => self.outbox.push(Output::Submit { id, request, tentative }),
+            Ok(request) => self.outbox.push(Output::Submit { id, request, agent }),
             Err(code) => self.handle_reply(cx, id, Err(code), None),
         }
     }
@@ -124,7 +141,7 @@ impl Requests {
     /// Sends a request of the node's own components.
     fn submit(&mut self, cx: &Context<'_>, writer: Writer, request: Request) {
         let (id, request) = (self.await_reply(writer), request.from(&cx.config.name, OWN_CLIENT));
-        self.outbox.push(Output::Submit { id, request, tentative: false });
+        self.outbox.push(Output::Submit { id, request, agent: None });
     }
 
     fn await_reply(&mut self, writer: Writer) -> RequestId {
@@ -136,8 +153,12 @@ impl Requests {
 
     /// The replica has taken a request. Tickets are in the status, but their withdrawal must be durable, too.
     pub(crate) fn handle_submitted(&mut self, replica: &Replica, id: RequestId) {
+        if !replica.withdraws_ticket(id) {
+            return;
+        }
+        self.durability.follow(id, Need::Members);
         if let Some(Writer::Tool { durable, .. }) = self.pending.get_mut(&id.0) {
-            *durable |= replica.withdraws_ticket(id);
+            *durable = true;
         }
     }
 
@@ -149,11 +170,16 @@ impl Requests {
         &mut self,
         cx: &Context<'_>,
         id: RequestId,
-        result: Result<(), Code>,
+        mut result: Result<(), Code>,
         output: Option<Document>,
     ) {
-        if result == Err(Code::NoQuorum) && cx.is_quorate() {
-            self.outbox.push(Output::NoQuorum);
+        if let Some(text) = (result == Err(Code::NoQuorum) && cx.is_quorate()).then(|| explain_withdrawal(cx)).flatten()
+        {
+            self.outbox.call_attention(text);
+        }
+        if let Some(text) = self.durability.end(cx, id, result.is_ok()) {
+            self.outbox.call_attention(text);
+            result = Err(Code::CibSave);
         }
         let writer = self.pending.remove(&id.0);
         if let Some(results) = self.results.as_mut().filter(|_| writer.is_some_and(Writer::is_client)) {
@@ -163,7 +189,7 @@ impl Requests {
             (Some(Writer::Tool { number, .. }), _) => {
                 return self.outbox.push(Output::Reply(number, Reply::Cib { result, output }));
             }
-            (Some(Writer::Restoration(_)), Err(Code::OldData)) | (_, Ok(())) => {}
+            (Some(Writer::Restoration(_)), Err(Code::OldData)) | (_, Ok(()) | Err(Code::CibSave)) => {}
             (_, Err(code)) => self.outbox.warn(format!("CIB write refused: {}", code.text())),
         }
         if let Some(writer) = writer {

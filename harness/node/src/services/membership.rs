@@ -2,9 +2,11 @@
 
 use super::Services;
 use crate::membership::Regrouping;
+use crate::request::durability;
 use crate::storage::durable::Storage;
 use crate::watchdog::Watchdog;
 use crate::{Event, Order};
+use cib_core::replica::MemberId;
 use policy_core::coordinator::attributes;
 use policy_core::coordinator::controller::NodeId;
 use std::time::Duration;
@@ -26,9 +28,12 @@ impl Services {
         self.update_voters();
     }
 
-    /// With `no-quorum-policy=ignore` any node can continue alone, so a majority of disks is not enough for a change.
+    /// Tells the CIB which nodes can continue without which. With `no-quorum-policy=ignore` any node can continue
+    /// alone, so a majority of disks is not enough for a change.
     pub(super) fn update_voters(&mut self) {
         self.replica.set_voters(self.config.voters().filter(|_| !self.controller.options().ignores_quorum));
+        let rivals = durability::rivals(&self.last_context());
+        self.replica.set_rivals(rivals.into_iter().map(MemberId).collect());
     }
 
     pub(crate) fn name_of(&self, id: NodeId) -> String {
@@ -152,7 +157,7 @@ impl Services {
         self.with_machines(now, |it, cx, claims| it.cancel_announcements(cx, claims, left));
         self.with_fencing(now, |it, _, _| it.handle_group(now, joined, left));
         self.ownership.note_departures(left.iter().copied());
-        self.with_watchdog(now, Watchdog::update_rivals);
+        self.update_voters();
         self.compare_copies(now);
         self.attributes.handle_group(now, &self.membership.with_names(joined), left);
         self.update_disk_health(now);

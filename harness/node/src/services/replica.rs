@@ -24,6 +24,9 @@ impl Services {
             replica::Output::Reply { id, result, output } => {
                 self.with_requests(now, |it, cx| it.handle_reply(cx, id, result, output))
             }
+            replica::Output::Confirmed { id, holders, is_complete } => {
+                self.requests.durability().handle_confirmed(id, &holders, is_complete)
+            }
             replica::Output::Failed { origin, operation, why } => {
                 // In a simulation, this must fail the run.
                 assert!(!self.config.observed, "{operation:?} panicked: {why}");

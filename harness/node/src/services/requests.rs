@@ -2,14 +2,13 @@
 
 use super::Services;
 use crate::context::Context;
+use crate::request::durability::Need;
 use crate::request::{Command, Output, Request, Requests, Session, Writer};
 use crate::risks::Fault;
-use crate::watchdog::Watchdog;
 use crate::work::Task;
 use crate::{Asker, RequestError, Sight};
 use agents::fencer;
 use cib_core::cib::Request as CibRequest;
-use cib_core::replica::Replica;
 use policy_core::coordinator::attributes::{self, Update};
 use policy_core::coordinator::controller::CibWrite;
 use std::time::Duration;
@@ -27,16 +26,17 @@ impl Services {
 
     fn on_requests(&mut self, now: Duration, output: Output) {
         match output {
-            Output::Submit { id, request, tentative } => {
-                let submit = if tentative { Replica::handle_tentative } else { Replica::handle_request };
-                submit(&mut self.replica, now, id, request);
+            Output::Submit { id, request, agent } => {
+                match agent {
+                    Some(agent) => self.replica.handle_agent_request(now, id, request, agent.may_lack_quorum),
+                    None => self.replica.handle_request(now, id, request),
+                }
                 self.requests.handle_submitted(&self.replica, id);
             }
             Output::Send(to, message) => self.send_to_controller(to, message),
             Output::ControllerWritten { call, ok } => self.controller.handle_written(now, call, ok),
             Output::AttributesWritten { call, ok } => self.attributes.handle_written(now, call, ok),
             Output::Reply(number, reply) => self.output(crate::Output::Reply { number, reply }),
-            Output::NoQuorum => self.with_watchdog(now, Watchdog::explain_rivals),
         }
     }
 
@@ -61,8 +61,8 @@ impl Services {
     fn on_command(&mut self, now: Duration, command: Command) -> Result<(), RequestError> {
         match command {
             Command::Submit(writer, request) => {
-                self.check_safety(now, &request).inspect_err(|error| self.call_attention(error))?;
-                self.with_requests(now, |it, cx| it.submit_for_client(cx, writer, request));
+                let need = self.check_safety(now, &request).inspect_err(|error| self.call_attention(error))?;
+                self.with_requests(now, |it, cx| it.submit_for_client(cx, writer, request, need));
             }
             Command::Query(number, request) => {
                 self.offload(now, Task::Query { number, cib: self.replica.snapshot(), request: Box::new(request) });
@@ -82,16 +82,19 @@ impl Services {
         Ok(())
     }
 
-    /// Refuses a client's change of the configuration if its result is unsafe.
-    fn check_safety(&mut self, now: Duration, request: &CibRequest) -> Result<(), RequestError> {
+    /// Refuses a client's change of the configuration if its result is unsafe. Returns which nodes must store it.
+    fn check_safety(&mut self, now: Duration, request: &CibRequest) -> Result<Option<Need>, RequestError> {
         let cx = context!(self, now);
-        let Some(after) = crate::request::changed_configuration(&cx, request) else { return Ok(()) };
+        let Some(after) = crate::request::changed_configuration(&cx, request) else {
+            return self.requests.durability().need(&cx, request, None);
+        };
         if let Some(reason) = self.ownership.object_to_deletion(&cx, &after) {
             return Err(RequestError::NotNow(reason));
         }
         let faults = Fault::added(cx.replica.trusted(), &after);
         let problems = faults.iter().map(Fault::to_string).reduce(|all, next| format!("{all}; {next}"));
-        problems.map_or(Ok(()), |problems| Err(RequestError::Refused(problems)))
+        problems.map_or(Ok(()), |problems| Err(RequestError::Refused(problems)))?;
+        self.requests.durability().need(&cx, request, Some(&after))
     }
 
     pub(crate) fn take_request(&mut self, now: Duration, caller: Asker, request: Request) -> Result<(), RequestError> {

@@ -102,7 +102,7 @@ impl Services {
         services.fencer.set_node_ids(services.names().clone());
         services.controller.set_nodes(services.config.whole_cluster());
         services.update_voters();
-        promises.err().into_iter().for_each(|error| services.call_attention(error));
+        promises.err().into_iter().chain(stored.complaints()).for_each(|error| services.call_attention(error));
         for finding in findings {
             services.emit(storage::event_of(&finding));
         }

@@ -3,8 +3,9 @@
 use super::Services;
 use crate::Persist;
 use crate::context::Context;
+use crate::request::Writer;
 use crate::storage::disk_health::unable_members;
-use crate::storage::durable::{Output, Storage, Waiter};
+use crate::storage::durable::{Output, Storage};
 use cib_core::replica;
 use serde::Serialize;
 use std::time::Duration;
@@ -20,6 +21,7 @@ impl Services {
         match output {
             Output::Persist(step) => self.output(crate::Output::Persist(step)),
             Output::Release(output) => self.take_replica(now, output),
+            Output::Unstored(id) => self.requests.durability().handle_unstored(id),
             Output::PromisesStored(promises) => self.watchdog.handle_stored(promises),
             Output::Announce(request) => self.announce_attribute(now, request),
             Output::Health { has_failed, others_store } => self.controller.handle_disk(now, has_failed, others_store),
@@ -29,9 +31,8 @@ impl Services {
     /// Every output of the replica passes the storage, which holds back those that rely on the disk.
     pub(super) fn on_replica(&mut self, now: Duration, output: replica::Output) {
         let writer = if let replica::Output::Reply { id, .. } = &output { self.requests.writer(*id) } else { None };
-        let waiter =
-            writer.map_or_else(Waiter::default, |it| Waiter { is_tool: it.is_tool(), needs_disk: it.needs_disk() });
-        if let Some(output) = self.with_storage(now, |it, cx| it.handle_replica(cx, output, waiter)) {
+        let needs_disk = writer.is_some_and(Writer::needs_disk);
+        if let Some(output) = self.with_storage(now, |it, cx| it.handle_replica(cx, output, needs_disk)) {
             self.take_replica(now, output);
         }
     }
@@ -54,6 +55,7 @@ impl Services {
     /// Call this after a change of the group or of node attributes.
     pub(super) fn update_disk_health(&mut self, now: Duration) {
         self.replica.handle_unable(now, &unable_members(&self.context(now)));
+        self.requests.durability().review(&context!(self, now));
         self.with_storage(now, Storage::announce_disk_health);
         self.announce_problems(now);
     }

@@ -8,7 +8,6 @@ use crate::storage::PROMISES_FILE;
 use crate::supervisor::STAY_DOWN;
 use crate::watchdog::{Local, Output, Watchdog};
 use crate::wire;
-use cib_core::replica::MemberId;
 use policy_core::display::report::WATCHDOG_INEFFECTIVE;
 use std::time::Duration;
 
@@ -54,7 +53,6 @@ impl Services {
                     text.into_iter().for_each(|text| self.call_attention(text));
                 }
             }
-            Output::Rivals(ids) => self.replica.set_rivals(ids.into_iter().map(MemberId).collect()),
             Output::Nodes(names) => self.fencer.set_watchdog_nodes(names),
             Output::Wait(wait) => self.fencer.set_watchdog(now, wait),
             Output::RestartWaits => self.fencer.restart_watchdog_waits(),

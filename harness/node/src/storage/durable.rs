@@ -17,9 +17,12 @@ use std::time::Duration;
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// A write that takes longer counts as failed until it is done.
 const STALL_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long after a disk failure replies to tools are held back if no other member can store either. They are then sent
-/// anyway, because the changes have been applied.
+/// How long after a disk failure replies are held back if no other member can store either.
 const NO_DISK_TIMEOUT: Duration = Duration::from_secs(3);
+/// The same if the disk only hangs, so that the write may still succeed. Pacemaker's tools give up after 30 s.
+const HUNG_DISK_TIMEOUT: Duration = Duration::from_secs(20);
+/// How many outputs wait for a failed disk at most. No member waits for its confirmations.
+const MAX_HELD: usize = 4096;
 
 /// The write queue, with at most one write in flight. A newer document replaces a queued one, so a hung disk costs the
 /// memory of three documents at most. Numbers are written separately, because they still fit on a disk that has no
@@ -56,6 +59,8 @@ pub(crate) enum Output {
     Persist(Persist),
     /// An output of the replica no longer has to wait.
     Release(replica::Output),
+    /// The reply that is released next is about a change that this disk lacks.
+    Unstored(replica::RequestId),
     /// These promises of watchdogs are durable.
     PromisesStored(Promises),
     /// Send this at once: the outputs that follow rely on it.
@@ -64,22 +69,20 @@ pub(crate) enum Output {
     Health { has_failed: bool, others_store: bool },
 }
 
-/// Who waits for a reply of the replica.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Waiter {
-    pub(crate) is_tool: bool,
-    /// The cluster's own components write their status again after a crash, so they wait for no disk.
-    pub(crate) needs_disk: bool,
-}
-
 /// An output that relies on the disk.
 #[derive(Clone, Debug)]
 struct Held {
     /// It may be released once the document with this number is durable.
     document: u64,
-    /// For a reply to a tool: when it is released even if no member can store.
-    until: Option<Duration>,
+    /// When it began to wait, or the disk failed if that was earlier.
+    since: Duration,
     output: replica::Output,
+}
+
+impl Held {
+    fn is_reply(&self) -> bool {
+        matches!(self.output, replica::Output::Reply { .. })
+    }
 }
 
 /// The numbers that wait to be written.
@@ -172,6 +175,11 @@ impl Storage {
         self.retry_at.is_none() || !self.failed.contains(&kind)
     }
 
+    /// Whether a configuration that has lost a merge is only in the file that the next document replaces.
+    fn has_discarded_to_write(&self) -> bool {
+        self.files.keys().any(|name| name.starts_with(replica::DISCARDED_FILE))
+    }
+
     /// The next write, once the one before is stored. It is in flight `since` this time.
     pub(crate) fn poll_write(&mut self, since: Duration) -> Option<Vec<Persist>> {
         self.close();
@@ -188,7 +196,7 @@ impl Storage {
         {
             self.in_flight = Some(InFlight::File { name: name.clone(), content: content.clone(), since });
             Some(storage::file_steps(&name, content).into())
-        } else if !self.document.is_empty() && self.may_try(Kind::Document) {
+        } else if !self.document.is_empty() && self.may_try(Kind::Document) && !self.has_discarded_to_write() {
             let steps = std::mem::take(&mut self.document);
             self.in_flight = Some(InFlight::Document { number: self.requested, steps: steps.clone(), since });
             Some(steps)
@@ -229,9 +237,14 @@ impl Storage {
         at.filter(|_| !self.disk_health.is_known())
     }
 
-    /// When held replies to tools are released even though no member can store.
+    /// When the first held reply is released even though no member can store.
     fn answers_at(&self) -> Option<Duration> {
-        self.held.iter().find_map(|held| held.until).filter(|_| !self.failed.is_empty())
+        let replies = self.held.iter().filter(|held| held.is_reply());
+        self.disk_health.is_known().then(|| replies.map(|held| held.since + self.reply_timeout()).min())?
+    }
+
+    fn reply_timeout(&self) -> Duration {
+        if self.failed.is_empty() { HUNG_DISK_TIMEOUT } else { NO_DISK_TIMEOUT }
     }
 
     pub(crate) fn poll_timeout(&self) -> Option<Duration> {
@@ -275,19 +288,19 @@ impl Storage {
         self.answer_unstored(cx);
     }
 
-    /// Releases outputs that wait for a failed local disk. The other members have been told of the failure, so they do
-    /// not take this node's confirmation as proof of durability. Tools get their reply once all members that can store
-    /// have the change, or after a timeout if there are none.
+    /// Releases the replies that wait for a failed local disk: at once if another member can store, otherwise after a
+    /// timeout. Confirmations stay, because the other members would count them as copies.
     fn answer_unstored(&mut self, cx: &Context<'_>) {
         if !self.disk_health.is_known() {
             return;
         }
-        // While the disk is only slow to answer, the write may still succeed.
-        let (elsewhere, failed) = (others_store(cx), !self.failed.is_empty());
-        self.release_held(|held| match held.output {
-            replica::Output::Reply { .. } => elsewhere || (failed && held.until.is_some_and(|at| at <= cx.now)),
-            _ => true,
-        });
+        let (elsewhere, timeout) = (others_store(cx), self.reply_timeout());
+        self.release_held(|held| held.is_reply() && (elsewhere || held.since + timeout <= cx.now));
+        if self.held.len() > MAX_HELD
+            && let Some(oldest) = self.held.iter().position(|held| !held.is_reply())
+        {
+            self.held.remove(oldest);
+        }
     }
 
     /// Fails the changes that are on no disk yet. Call this before nodes join: their CIB may replace this one, and then
@@ -301,13 +314,18 @@ impl Storage {
                 *result = Err(Code::Ecomm);
             }
         }
-        self.release_held(|held| matches!(held.output, replica::Output::Reply { .. }));
+        self.release_held(Held::is_reply);
     }
 
     fn release_held(&mut self, may: impl Fn(&Held) -> bool) {
         let (free, held) = std::mem::take(&mut self.held).into_iter().partition(|held| may(held));
         self.held = held;
-        for Held { output, .. } in free {
+        for Held { document, output, .. } in free {
+            if let replica::Output::Reply { id, .. } = output
+                && document > self.stored
+            {
+                self.outbox.push(Output::Unstored(id));
+            }
             self.outbox.push(Output::Release(output));
         }
     }
@@ -347,12 +365,13 @@ impl Storage {
     }
 
     /// Handles an output of this node's copy of the CIB: steps of writing go to the disk, and outputs that rely on them
-    /// wait. Returns any other output.
+    /// wait. Returns any other output. A reply waits only if its writer `needs_disk`: the cluster's own components
+    /// write their status again after a crash.
     pub(crate) fn handle_replica(
         &mut self,
         cx: &Context<'_>,
         output: replica::Output,
-        waiter: Waiter,
+        needs_disk: bool,
     ) -> Option<replica::Output> {
         if !self.confirmed {
             return Some(output);
@@ -364,11 +383,11 @@ impl Storage {
         self.close();
         // The replica emits a write before the outputs that rely on it, so the newest requested document covers this
         // one. Sent earlier, it would acknowledge a change that a power cut can lose.
-        if self.requested <= self.stored || !relies_on_disk(&output, waiter) {
+        if self.requested <= self.stored || !relies_on_disk(&output, needs_disk) {
             return Some(output);
         }
-        let until = waiter.is_tool.then_some(self.disk_health.since().unwrap_or(cx.now) + NO_DISK_TIMEOUT);
-        self.held.push_back(Held { document: self.requested, until, output });
+        let since = self.disk_health.since().unwrap_or(cx.now);
+        self.held.push_back(Held { document: self.requested, since, output });
         self.answer_unstored(cx);
         None
     }
@@ -428,8 +447,6 @@ impl Storage {
                  that can store them do so meanwhile"
             ));
         }
-        // The announcement must precede the confirmations released below in the total order. Otherwise the others would
-        // count them as durable copies.
         self.announce_disk_health(cx);
         self.outbox.push(Output::Health { has_failed: true, others_store: others_store(cx) });
         self.answer_unstored(cx);
@@ -454,10 +471,10 @@ impl Storage {
 
 /// Whether an output acknowledges a change, to the client that asked for it or to the member whose client waits for all
 /// disks.
-fn relies_on_disk(output: &replica::Output, waiter: Waiter) -> bool {
+fn relies_on_disk(output: &replica::Output, needs_disk: bool) -> bool {
     match output {
         replica::Output::Broadcast(message) => claims_durability(message),
-        replica::Output::Reply { result: Ok(()), .. } => waiter.needs_disk,
+        replica::Output::Reply { result: Ok(()), .. } => needs_disk,
         _ => false,
     }
 }
@@ -478,16 +495,29 @@ mod tests {
     #[test]
     fn a_client_gets_its_reply_when_the_document_is_on_disk() {
         let (node, mut storage) = (Fixture::new(1, ""), Storage::default());
-        let (cx, client) = (node.at(0), Waiter { is_tool: false, needs_disk: true });
+        let cx = node.at(0);
         let reply = || replica::Output::Reply { id: replica::RequestId(7), result: Ok(()), output: None };
         storage.confirm_writes();
-        storage.handle_replica(&cx, replica::Output::Persist(Persist::SyncDirectory), Waiter::default());
-        assert!(storage.handle_replica(&cx, reply(), client).is_none());
-        assert!(storage.handle_replica(&cx, reply(), Waiter::default()).is_some(), "the controller does not wait");
+        storage.handle_replica(&cx, replica::Output::Persist(Persist::SyncDirectory), false);
+        assert!(storage.handle_replica(&cx, reply(), true).is_none());
+        assert!(storage.handle_replica(&cx, reply(), false).is_some(), "the controller does not wait");
 
         assert!(storage.poll_write(cx.now).is_some() && storage.outbox.is_empty());
         storage.handle_stored(&cx);
         std::assert_matches!(storage.outbox.take()[..], [Output::Release(replica::Output::Reply { .. })]);
+    }
+
+    #[test]
+    fn a_failed_disk_confirms_nothing_and_keeps_the_configuration_that_has_lost() {
+        let (node, mut storage) = (Fixture::new(1, ""), Storage::default());
+        let (cx, stored) = (node.at(0), Message::Stored { round: 1, origin: MemberId(2), number: 7 });
+        storage.confirm_writes();
+        storage.keep_discarded("discarded-0.1-a.xml", String::new());
+        storage.handle_replica(&cx, replica::Output::Persist(Persist::SyncDirectory), false);
+        assert!(storage.handle_replica(&cx, replica::Output::Broadcast(stored.encode()), false).is_none());
+        assert!(storage.poll_write(cx.now).is_some());
+        storage.handle_unstored(&cx, "full");
+        assert_eq!((storage.poll_write(cx.now), storage.held.len()), (None, 1));
     }
 
     #[test]

@@ -5,8 +5,10 @@ pub(crate) mod disk_health;
 pub(crate) mod durable;
 pub mod starting_cib;
 
-use crate::{Event, NodeError, NodeEvent};
+use crate::{Event, NodeConfig, NodeError, NodeEvent};
 use cib_core::replica::store::{Finding, Stored as CibFile, initial_files};
+use std::borrow::Cow;
+use std::time::Duration;
 
 pub use cib_core::replica::store::Step as Persist;
 
@@ -32,6 +34,8 @@ pub struct Stored {
     reserved: u64,
     tracked_votes: u32,
     format: Option<u32>,
+    /// The files that should hold a number, and do not.
+    damaged: Vec<String>,
     files: Vec<CibFile>,
     json: std::collections::BTreeMap<String, Vec<u8>>,
 }
@@ -42,13 +46,12 @@ impl Stored {
         let mut stored = Stored::default();
         for (name, changed) in names {
             let Some(content) = read(name) else { continue };
-            let number = || std::str::from_utf8(&content).ok().and_then(|t| t.trim().parse::<u64>().ok()).unwrap_or(0);
             if name == RING_FILE {
-                stored.ring_sequence = number();
+                stored.ring_sequence = stored.number(name, &content).unwrap_or(0);
             } else if name == TRACKING_FILE {
-                stored.tracked_votes = u32::try_from(number()).unwrap_or(0);
+                stored.tracked_votes = stored.number(name, &content).unwrap_or(0);
             } else if name == FORMAT_FILE {
-                stored.format = Some(u32::try_from(number()).unwrap_or(u32::MAX));
+                stored.format = stored.number(name, &content);
             } else if [PROMISES_FILE, INVENTORY_FILE, MEMBERS_FILE].contains(&name) {
                 stored.json.insert(name.to_owned(), content);
             } else if !holds_number(name) {
@@ -56,6 +59,33 @@ impl Stored {
             }
         }
         stored
+    }
+
+    fn number<T: std::str::FromStr>(&mut self, name: &str, content: &[u8]) -> Option<T> {
+        let number = std::str::from_utf8(content).ok().and_then(|text| text.trim().parse().ok());
+        self.damaged.extend(number.is_none().then(|| name.to_owned()));
+        number
+    }
+
+    /// The files with which a node can start at this time. The clock stands in for a damaged ring sequence.
+    ///
+    /// # Errors
+    /// Another number that the node needs is damaged. A lower one could give it quorum, or an outdated protocol.
+    pub(crate) fn checked(&self, config: &NodeConfig, now: Duration) -> Result<Cow<'_, Stored>, NodeError> {
+        let tracks_votes = config.totem.quorum.expected_votes_tracking || config.totem.quorum.allow_downscale;
+        let is_needed = |name: &&String| *name == FORMAT_FILE || (*name == TRACKING_FILE && tracks_votes);
+        if let Some(file) = self.damaged.iter().find(is_needed) {
+            return Err(NodeError::DamagedNumber { file: file.clone() });
+        }
+        Ok(match self.damaged.iter().any(|name| name == RING_FILE) {
+            true => Cow::Owned(self.clone().counted_by_clock(config.epoch.saturating_add(now))),
+            false => Cow::Borrowed(self),
+        })
+    }
+
+    /// What to tell the administrator about the numbers that the node does without.
+    pub(crate) fn complaints(&self) -> impl Iterator<Item = String> {
+        self.damaged.iter().map(|name| format!("{name} in the state directory is damaged: check this machine's disk"))
     }
 
     /// The content of a file in JSON, or a message for the administrator.
@@ -73,7 +103,7 @@ impl Stored {
     /// For a node that cannot store numbers of rings, because its disk is full or fails. No two rings may have one
     /// number ([TM-8.3]), so each start takes higher ones than the one before: milliseconds since 1970, and there are
     /// never as many rings.
-    pub fn counted_by_clock(self, since_1970: std::time::Duration) -> Stored {
+    pub fn counted_by_clock(self, since_1970: Duration) -> Stored {
         let clock = u64::try_from(since_1970.as_millis()).unwrap_or(u64::MAX / 2);
         Stored { ring_sequence: self.ring_sequence.max(clock), reserved: 1 << 20, ..self }
     }
@@ -170,4 +200,25 @@ fn file_steps(name: &str, content: String) -> [Persist; 4] {
         // The rename is durable only once the directory is synced (fsync(2)).
         Persist::SyncDirectory,
     ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_damaged_number_does_not_count_as_zero() {
+        let builder = NodeConfig::builder("a", Duration::from_secs(1_800_000_000));
+        let mut config = builder.members([(1, "a", ([10, 0, 0, 1], 5405))]).build().unwrap();
+        let sequence = |config: &NodeConfig, name| {
+            let stored = Stored::read(|_| Some(b"1\0".to_vec()), [(name, 0)].into_iter());
+            stored.checked(config, Duration::ZERO).map(|it| it.ring_sequence())
+        };
+        let damaged = |file: &str| Err(NodeError::DamagedNumber { file: file.to_owned() });
+        assert_eq!(sequence(&config, RING_FILE), Ok(1_800_000_000_000));
+        assert_eq!(sequence(&config, FORMAT_FILE), damaged(FORMAT_FILE));
+        assert_eq!(sequence(&config, TRACKING_FILE), Ok(0), "it is not used");
+        config.totem.quorum.expected_votes_tracking = true;
+        assert_eq!(sequence(&config, TRACKING_FILE), damaged(TRACKING_FILE));
+    }
 }

@@ -101,8 +101,6 @@ pub(crate) enum Output {
     Write(CibWrite),
     /// Why no watchdog counts as fencing, if that is so.
     Ineffective(Option<String>),
-    /// The absent nodes that can have quorum alone. The withdrawal of a ticket has to reach them, too ([CB-14.11]).
-    Rivals(Vec<NodeId>),
     /// For the fencer: the nodes that count as reset when they are lost.
     Nodes(BTreeSet<String>),
     /// For the fencer: after what time they do.

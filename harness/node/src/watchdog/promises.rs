@@ -6,7 +6,7 @@ use crate::context::Context;
 use crate::inventory::Inventory;
 use crate::membership::Quorum;
 use crate::wire::watchdogs::{Content, Message};
-use harness_ownership::watchdogs::{self, Promise, Votes};
+use harness_ownership::watchdogs::{self, Promise};
 use policy_core::coordinator::controller::NodeId;
 use policy_core::scheduler::model::{NodeFlags, ResourceFlags, base_name};
 use std::collections::BTreeSet;
@@ -25,34 +25,7 @@ pub(super) enum Unmanaged {
 
 impl Watchdog {
     pub(super) fn configure_votes(&mut self, cx: &Context<'_>) {
-        let totem = &cx.config.totem;
-        let default = u32::try_from(totem.nodes.len().saturating_sub(1)).unwrap_or(u32::MAX);
-        let device = totem.quorum.device.as_ref().map_or(0, |device| device.votes.unwrap_or(default));
-        let nodes = totem.nodes.iter().map(|node| (node.id, node.votes)).collect();
-        self.promises.set_votes(Votes { nodes, device, expected: totem.quorum.expected_votes });
-        self.update_rivals(cx);
-    }
-
-    pub(crate) fn update_rivals(&mut self, cx: &Context<'_>) {
-        self.outbox.push(Output::Rivals(self.rivals(cx)));
-    }
-
-    /// The absent nodes, if they can have quorum without the present ones.
-    fn rivals(&self, cx: &Context<'_>) -> Vec<NodeId> {
-        let absent = cx.config.whole_cluster().into_iter().filter(|id| !cx.group().contains(id));
-        if self.can_withdraw(cx) || cx.is_beside_pacemaker() { Vec::new() } else { absent.collect() }
-    }
-
-    /// A request has failed for lack of quorum, although this node has it.
-    pub(crate) fn explain_rivals(&mut self, cx: &Context<'_>) {
-        let names: Vec<String> = self.rivals(cx).into_iter().map(|id| cx.name_of(id)).collect();
-        if !names.is_empty() {
-            self.outbox.call_attention(format!(
-                "a ticket is withdrawn here, but {} may still have its grant, and can get quorum alone. Repeat the \
-                command when all absent nodes are back, fenced or confirmed to be off",
-                names.join(", ")
-            ));
-        }
+        self.promises.set_votes(cx.config.votes());
     }
 
     /// The present quorum, if its loss would reset machines.
@@ -80,7 +53,12 @@ impl Watchdog {
 
     /// Whether absent nodes that can get quorum alone still rely on a watchdog that this node no longer has.
     pub(crate) fn lacks_promised_watchdog(&self, cx: &Context<'_>) -> bool {
-        self.promises.is_bound() && cx.config.watchdog.is_none() && !self.rivals(cx).is_empty()
+        let is_any_absent = cx.config.whole_cluster().iter().any(|id| !cx.group().contains(id));
+        self.promises.is_bound()
+            && cx.config.watchdog.is_none()
+            && !self.can_withdraw(cx)
+            && is_any_absent
+            && !cx.is_beside_pacemaker()
     }
 
     /// Whether this machine can go on without the cluster, and not be reset.

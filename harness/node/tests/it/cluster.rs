@@ -138,6 +138,8 @@ pub(crate) struct Cluster {
     pub(crate) lost_writes: usize,
     /// A deliberate bug: writes of the CIB are confirmed before they are durable.
     pub(crate) storage_lies: bool,
+    /// No write ends.
+    pub(crate) storage_hangs: bool,
     /// Nodes that boot list only themselves.
     pub(crate) is_alone: bool,
     /// The nodes are called `0` instead of `n0`, and so on. Their ids begin with 1.
@@ -263,7 +265,7 @@ impl Driver for Cluster {
 
     fn poll_timeout(&self, at: usize) -> Option<Duration> {
         let Host { node: Some(node), writing, .. } = &self.hosts[at] else { return Some(self.hosts[at].boots_at) };
-        writing.iter().map(|(due, ..)| *due).chain(node.poll_timeout()).min()
+        writing.iter().filter(|_| !self.storage_hangs).map(|(due, ..)| *due).chain(node.poll_timeout()).min()
     }
 
     fn handle_input(&mut self, at: usize, (from, datagram): Self::Input) {
@@ -278,7 +280,7 @@ impl Driver for Cluster {
             self.outcomes.retain(|(node, _), _| *node != at);
         }
         let Host { node: Some(node), storage, writing, .. } = &mut self.hosts[at] else { return };
-        if let Some((_, key, value)) = writing.take_if(|(due, ..)| *due <= self.net.now) {
+        if let Some((_, key, value)) = writing.take_if(|(due, ..)| *due <= self.net.now && !self.storage_hangs) {
             storage.store(key, value);
             node.handle_stored(self.net.now);
         }

@@ -237,3 +237,17 @@ fn a_standby_until_reboot_ends_with_the_next_request() {
     cluster.pass(5000);
     assert!(!cluster.node(0).cib().write().contains(r#"name="standby" value="on""#));
 }
+
+#[test]
+fn a_change_that_no_member_stores_is_unknown_and_takes_effect() {
+    let mut cluster = Cluster::new(1);
+    cluster.storage_hangs = true;
+    for _ in 0..2 {
+        let stop = cluster.call(0, |node, now| node.change(now, |it| it.disable("job")));
+        cluster.pass(30_000);
+        assert_eq!((&cluster.outcomes[&(0, stop)], running(&cluster, "job")), (&Outcome::Unknown, Vec::new()));
+    }
+    cluster.storage_hangs = false;
+    cluster.pass(5000);
+    assert_eq!(cluster.ask(0, |node, now| node.change(now, |it| it.disable("job"))), Outcome::Stored);
+}

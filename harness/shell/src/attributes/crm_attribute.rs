@@ -433,6 +433,9 @@ impl Call<'_> {
             let pair = Pair { id: String::new(), name: name.clone(), value: String::new() };
             return self.tell_manager(&live, place, &node, &pair, None);
         }
+        if doomed.is_empty() && !matches!(place, Place::Transient(_) | Place::Capacity(_) | Place::Tickets) {
+            self.source.confirm_stored(TOOL.name).map_err(|error| error.code())?;
+        }
         for pair in doomed {
             if let Some((live, node)) = self.manager(place) {
                 // Silently, because agents do not discard the output [TD-7.3].

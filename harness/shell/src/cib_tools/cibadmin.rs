@@ -353,7 +353,9 @@ fn settled(mut report: Report, source: &Source, before: Option<Document>) -> Fin
     };
     let mut settled = after.clone();
     let said = settings::settle(&before, &mut settled);
-    if let Err(error) = source.change(&after, &settled, TOOL.name) {
+    if settled != after
+        && let Err(error) = source.change(&after, &settled, TOOL.name)
+    {
         return report
             .refuse(&format!("The change is made, but an older value overrules it: {error}"), error.code().exit());
     }

@@ -145,7 +145,8 @@ fn remove(live: &NodeClient, name: &str, online: &[String], force: bool) -> Resu
         input.set_attr(input.root(), "id", cib.id(entry).unwrap_or_default());
         let mut request = CibRequest::new(Operation::Delete).section(section).input(input);
         request.client = Some("crm_node".to_owned());
-        live.perform(&request)?.result.map_err(|code| Failure::of(&format!("'{name}'"), code))?;
+        crate::unstored::defer(live.perform(&request)?.result)
+            .map_err(|code| Failure::of(&format!("'{name}'"), code))?;
     }
     Ok(())
 }

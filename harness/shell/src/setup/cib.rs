@@ -40,7 +40,6 @@ pub(super) fn edit(change: impl FnOnce(&mut Document) -> Result<(), Problem>) ->
     let before = live.read()?;
     let mut after = before.clone();
     change(&mut after)?;
-    Ok(live
-        .write(&before, &after, "setup")?
+    Ok(crate::unstored::defer(live.write(&before, &after, "setup")?)
         .map_err(|code| format!("the cluster refuses the change: {}", code.text()))?)
 }

@@ -60,7 +60,7 @@ impl Storage for FileStorage {
     }
 
     fn remove_undo_record(&mut self) -> io::Result<()> {
-        if !self.record.exists() {
+        if !self.record.try_exists().map_err(|error| with_path(&self.record, &error))? {
             return Ok(());
         }
         let removed = fs::remove_file(&self.record).and_then(|()| harness_file::sync_parent(&self.record));
@@ -79,7 +79,7 @@ impl Rollback {
 
     /// Whether a change was neither committed nor rolled back.
     pub fn is_pending(&self) -> bool {
-        self.0.record.exists()
+        self.0.record.try_exists().unwrap_or(true)
     }
 
     /// Runs [`admin::recover`], and returns the restored files.

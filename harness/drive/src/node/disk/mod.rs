@@ -13,12 +13,13 @@ pub(crate) use failure::{describe, is_disk_failure};
 
 use crate::locked::Locked;
 use crate::os::files::ignoring;
-use cib_core::replica::store::{PEERS, SIGNATURE};
+use cib_core::replica::store::{FILE, PEERS, SIGNATURE};
 use format::{FORMAT, Format, NEXT_FORMAT};
 use harness_node::{Persist, Stored};
 use mirror::{Mirror, Paths};
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
+use std::collections::BTreeMap;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind::NotFound, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
@@ -149,7 +150,10 @@ impl Disk {
     fn lock(&mut self, accepts: fn(Format, &Path) -> Result<(), DiskError>) -> Result<(), DiskError> {
         let path = &self.path;
         let fail = |error| DiskError::Io { path: path.clone(), error };
+        let missing = path.ancestors().take_while(|it| !it.as_os_str().is_empty() && !it.exists()).count();
         fs::DirBuilder::new().recursive(true).mode(0o750).create(path).map_err(fail)?;
+        // Or a power loss could take the new directory, with all that is acknowledged meanwhile.
+        path.ancestors().take(missing).try_for_each(harness_file::sync_parent).map_err(fail)?;
         if self.directory.is_none() {
             // This lock is there although a full disk may have no space for the lock file. Some network file systems
             // have none for directories.
@@ -268,7 +272,7 @@ impl Disk {
     /// The files of the directory.
     ///
     /// # Errors
-    /// The directory cannot be read. Single files that cannot be read are left out.
+    /// The directory cannot be read, or a file that the node needs. One on a failing disk counts as damaged instead.
     pub fn stored(&self) -> Result<Stored, DiskError> {
         match self.read() {
             // Numbers of rings must be higher than before. Without a disk, the clock sees to that.
@@ -283,21 +287,18 @@ impl Disk {
 
     fn read(&self) -> Result<Stored, DiskError> {
         let fail = |error| DiskError::Io { path: self.path.clone(), error };
-        let mut names = Vec::new();
+        let mut files = BTreeMap::new();
         for entry in fs::read_dir(&self.path).map_err(fail)? {
-            let entry = entry.map_err(fail)?;
-            let (Ok(name), Ok(metadata)) = (entry.file_name().into_string(), entry.metadata()) else { continue };
-            if metadata.is_file() && name != LOCK && !name.starts_with(INCARNATION_FILE) {
-                let changed = metadata.ctime().saturating_mul(1_000_000_000).saturating_add(metadata.ctime_nsec());
-                names.push((name, u64::try_from(changed).unwrap_or(0)));
+            let Ok(name) = entry.map_err(fail)?.file_name().into_string() else { continue };
+            if name != LOCK && !name.starts_with(INCARNATION_FILE) {
+                files.extend(read_file(&self.path.join(&name), &name)?.map(|file| (name, file)));
             }
         }
         if self.format.0 > 1 {
-            names.push((FORMAT.to_owned(), 0));
+            files.insert(FORMAT.to_owned(), (self.format.0.to_string().into_bytes(), 0));
         }
-        names.sort();
-        let read = |name: &str| fs::read(self.place(name).ok()?).ok();
-        Ok(Stored::read(read, names.iter().map(|(name, changed)| (name.as_str(), *changed))))
+        let read = |name: &str| files.get(name).map(|(content, _)| content.clone());
+        Ok(Stored::read(read, files.iter().map(|(name, (_, changed))| (name.as_str(), *changed))))
     }
 
     /// Carries out one step of writing. When it returns, the outputs that follow may be carried out.
@@ -370,6 +371,26 @@ impl Disk {
     }
 }
 
+/// The content of a file of the directory, and the time of its last change; `None` if the node has no use for it.
+fn read_file(path: &Path, name: &str) -> Result<Option<(Vec<u8>, u64)>, DiskError> {
+    let read = || {
+        let metadata = fs::metadata(path)?;
+        if !metadata.is_file() {
+            return Err(io::Error::other("this is not a regular file"));
+        }
+        let changed = metadata.ctime().saturating_mul(1_000_000_000).saturating_add(metadata.ctime_nsec());
+        Ok((fs::read(path)?, u64::try_from(changed).unwrap_or(0)))
+    };
+    let is_needed = [FILE, SIGNATURE, PEERS].contains(&name) || numbers::NUMBERS.contains(&name);
+    match read() {
+        Ok(file) => Ok(Some(file)),
+        Err(error) if is_needed && !is_disk_failure(&error) => Err(DiskError::Io { path: path.to_owned(), error }),
+        // An empty file counts as damaged, and is reported. An absent one would look like a first start, or like a
+        // document that needs no signature.
+        Err(_) => Ok((is_needed || name.starts_with("cib-")).then(Default::default)),
+    }
+}
+
 /// Writes over the old content of a file, in the blocks that it has already: a full disk would not give them back.
 fn write_over(path: &Path, content: &str) -> io::Result<()> {
     let mut file = fs::OpenOptions::new().write(true).create(true).truncate(false).mode(0o600).open(path)?;
@@ -424,6 +445,18 @@ mod tests {
         assert!(disk.was_left());
         disk.begin_life().unwrap();
         assert!(!disk.was_left());
+    }
+
+    #[test]
+    fn a_needed_file_that_cannot_be_read_does_not_count_as_absent() {
+        for name in [FILE, SIGNATURE, "ringid", "ev_tracking", numbers::PROMISES] {
+            let folder = tempfile::tempdir().unwrap();
+            let disk = Disk::open(folder.path()).unwrap();
+            std::os::unix::fs::symlink("missing", folder.path().join("unrelated")).unwrap();
+            assert!(disk.stored().is_ok());
+            std::os::unix::fs::symlink("missing", folder.path().join(name)).unwrap();
+            std::assert_matches!(disk.stored(), Err(DiskError::Io { path, .. }) if path.ends_with(name));
+        }
     }
 
     #[test]

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 /// The directory of the second files. Nodes of all releases ignore directories.
 const SPARE: &str = "spare";
 /// The names of the files.
-const NUMBERS: [&str; 4] = ["ringid", "ev_tracking", INCARNATION_FILE, PROMISES];
+pub(super) const NUMBERS: [&str; 4] = ["ringid", "ev_tracking", INCARNATION_FILE, PROMISES];
 /// The promises of the watchdogs are no number, but fit into one block for about a hundred nodes.
 pub(super) const PROMISES: &str = "ringid.watchdogs";
 

@@ -9,7 +9,7 @@ use crate::remote::LONGEST_TLS_KEY;
 use cib_core::replica::store::{FILE, PEERS};
 use cib_core::xml::Document;
 use harness_node::pacemaker_remote::remote_resources;
-use harness_node::starting_cib::{Candidates, Choice, Member, is_pacemakers};
+use harness_node::starting_cib::{Candidates, Choice, Member, is_in_use, is_pacemakers};
 use std::io;
 use std::path::Path;
 
@@ -86,7 +86,13 @@ impl Disk {
 impl Paths {
     /// Pacemaker's configuration and the files, if this node is to continue with it.
     fn to_take_over(&self, member: Member<'_>) -> Result<Option<(Document, Candidates)>, TakeoverError> {
-        let Ok(Some(found)) = content(&self.folder.join(FILE)) else { return Ok(None) };
+        let (file, own) = (self.folder.join(FILE), || content(&self.state.join(FILE)));
+        let found = match content(&file) {
+            Ok(Some(found)) => found,
+            // With an empty configuration, this node would start a second cluster beside Pacemaker's.
+            Err(error) if file.is_file() && !own()?.is_some_and(|own| is_in_use(&own)) => return Err(error.into()),
+            _ => return Ok(None),
+        };
         if !is_pacemakers(&found, self.is_signed()) {
             return Ok(None);
         }
@@ -114,7 +120,6 @@ impl Paths {
 mod tests {
     use super::*;
     use cib_core::replica::store::first_files;
-    use harness_node::starting_cib::is_in_use;
 
     fn left_by_pacemaker(root: &Path, feature_set: &str, agent: &str) -> Paths {
         let mut doc = harness_node::empty_cib();
