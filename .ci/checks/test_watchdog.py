@@ -175,7 +175,7 @@ class Watchdog(unittest.TestCase):
         self.stop(2)
         self.start(2)
         self.lab.run(3, "crm_resource --wait", seconds=40)
-        self.lab.must(3, "crm node delete n1 && crm maintenance off")
+        self.lab.must(3, "! crm node delete n1 && crm maintenance off")
         self.stays_on(1)
 
     def test_all_nodes_stop_in_maintenance(self) -> None:

@@ -1,6 +1,7 @@
 //! The entries of an inventory: what the operations of agents prove about them, and the form in which they are
 //! recorded.
 
+use crate::context::Context;
 use crate::translate;
 use agents::executor;
 use agents::standard::{AgentName, Call, Parameters, Standard};
@@ -8,6 +9,7 @@ use harness_ownership::inventory::{Entry, State};
 use harness_ownership::{Outcome, Role};
 use policy_core::coordinator::controller::{Operation, Report, op_status};
 use policy_core::scheduler::graph::Primitive;
+use policy_core::scheduler::holdings::Holding;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -50,6 +52,22 @@ impl Definition {
 
     pub(crate) fn is_same_service(&self, other: &Definition) -> bool {
         self.agent.same(&other.agent) && self.parameters().eq(other.parameters())
+    }
+
+    fn pairs(&self) -> Vec<(String, String)> {
+        self.parameters.iter().map(|(name, value)| (name.clone(), value.clone())).collect()
+    }
+
+    /// What a service with this definition holds ([OW-12.1]).
+    pub(crate) fn holding(&self, cx: &Context<'_>) -> Holding {
+        let agent = self.primitive("");
+        Holding::of(&agent, &self.pairs(), cx.controller.agent_meta(&agent).as_deref())
+    }
+
+    /// For each value that is known to identify its service, whether another definition has that, too.
+    pub(crate) fn compare_identifiers(&self, cx: &Context<'_>, other: &Definition) -> Vec<bool> {
+        let taken = Holding::taken_by(&other.primitive(""), &other.pairs()).identifiers;
+        self.holding(cx).identifiers.iter().filter(|it| it.is_certain()).map(|it| taken.contains(it)).collect()
     }
 
     pub(crate) fn has_parameter(&self, name: &str, value: &str) -> bool {
@@ -167,7 +185,7 @@ impl<'a> Observation<'a> {
         match self.task {
             _ if self.status == op_status::CANCELLED => Outcome::Unknown,
             "stop" if is_ok || ignores_failure => Outcome::Stopped,
-            "demote" if is_ok || ignores_failure => Outcome::Demoted,
+            "demote" if is_ok => Outcome::Demoted,
             "migrate_to" if is_ok => Outcome::Migrated,
             "promote" if is_ok => Outcome::Active(Role::Promoted),
             "start" | "migrate_from" if is_ok => Outcome::Active(Role::Started),

@@ -59,7 +59,7 @@ pub(crate) fn report(report: &executor::Report) -> Option<(u32, Report)> {
 pub(crate) fn agent_meta(metadata: &Metadata) -> AgentMeta {
     let parameter = |p: &agents::standard::metadata::Parameter| AgentParameter {
         name: p.name.clone(),
-        unique: p.unique,
+        unique: p.unique || p.unique_group.is_some(),
         reloadable: p.reloadable,
         private: p.private == Some(true),
     };

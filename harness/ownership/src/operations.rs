@@ -251,6 +251,11 @@ impl Record {
         }
     }
 
+    /// Broadcasts a message that changes nothing, for what the driver adds to it.
+    pub fn send_nothing(&mut self) {
+        self.broadcast(Update::Release { resource: Name::default(), ids: Vec::new() });
+    }
+
     /// Whether a machine has a claim as the target of a migration.
     pub fn is_target(&self, resource: &str, machine: &str) -> bool {
         self.table.claims_on(resource).any(|(_, claim)| *claim.machine == *machine && claim.source.is_some())

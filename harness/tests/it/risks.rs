@@ -78,7 +78,8 @@ fn each_choice_is_found_by_its_settings() {
         (group.replace(DB, &format!("{DB} meta maintenance=false")), "maintenance=false|is-managed=true (db)"),
         ("property startup-fencing=false".to_owned(), "startup-fencing=false"),
         (format!("{DB} op stop interval=0 on-fail=ignore"), "op stop on-fail=ignore (db)"),
-        (format!("{DB};op_defaults on-fail=ignore"), "op stop on-fail=ignore (db)"),
+        (format!("{DB};op_defaults on-fail=ignore"), ""),
+        (format!("{DB};op_defaults rule op name=stop on-fail=ignore"), "op stop on-fail=ignore (db)"),
         (format!("{DB} op monitor interval=10s on-fail=ignore"), ""),
         ("property enable-startup-probes=false".to_owned(), "enable-startup-probes=false"),
     ] {

@@ -1,7 +1,7 @@
 //! The settings that give up a guarantee. The log, the tools and the console name them from this table, and a test
 //! compares it with the headings in `docs/hazards.md`.
 
-use super::actions::{OnFail, failure_response};
+use super::actions::{OnFail, failure_response, may_ignore_failure};
 use super::config::constraints;
 use super::model::{Kind, LossPolicy, Model, QuorumPolicy, ResourceFlags, ResourceIx, Score, Task, base_name};
 use super::planner::ordered_pairs;
@@ -186,7 +186,9 @@ pub(super) fn skips_fencing(m: &mut Model, r: ResourceIx) -> bool {
 }
 
 pub(super) fn ignores_failed_stop(m: &mut Model, r: ResourceIx) -> bool {
-    !m[r].is(ResourceFlags::FENCE_DEVICE) && failure_response(m, r, Task::Stop, 0).0 == OnFail::Ignore
+    !m[r].is(ResourceFlags::FENCE_DEVICE)
+        && failure_response(m, r, Task::Stop, 0).0 == OnFail::Ignore
+        && may_ignore_failure(m, r, Task::Stop, 0)
 }
 
 fn is_unmanaged_group(m: &Model, r: ResourceIx) -> bool {

@@ -22,6 +22,8 @@ pub mod config;
 mod expiry;
 pub mod fencing;
 pub mod graph;
+#[doc(hidden)]
+pub mod holdings;
 pub mod model;
 pub(crate) mod ordering;
 pub mod placement;

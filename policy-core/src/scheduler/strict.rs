@@ -25,6 +25,8 @@ pub(crate) struct Strict {
     pub(super) fencing: BTreeSet<String>,
     /// The ids of the nodes to which nothing may move, because a partition with quorum may not fence them.
     pub(super) newcomers: BTreeSet<String>,
+    /// The instances that hold what their resources have given up.
+    pub(super) outdated: Vec<super::holdings::Outdated>,
     pub(super) revisions: Revisions,
     /// The placements to keep, where they exist and are allowed.
     pub(super) pins: Placements,

@@ -155,6 +155,9 @@ impl Host {
 
     async fn run(mut self) {
         self.record.iter().for_each(|record| self.executor.inherit(record.state()));
+        if self.record.as_ref().is_some_and(|record| !record.is_complete()) {
+            self.executor.note_incomplete_inventory();
+        }
         self.write_record(|record| record.claim(None));
         self.adopt_orphans();
         self.note("waiting for a node of the cluster");

@@ -56,7 +56,9 @@ fn open(path: &Path) -> io::Result<(Header, io::Lines<BufReader<File>>)> {
     let mut lines = BufReader::new(File::open(path)?).lines();
     let header: Header = serde_json::from_slice(lines.next().transpose()?.unwrap_or_default().as_bytes())?;
     // A reboot has ended all resources and reset the watchdog, whatever the format of the file.
-    if header.boot != boot_id() {
+    // An id that could not be read proves none.
+    let boot = boot_id();
+    if header.boot != boot && !header.boot.is_empty() && !boot.is_empty() {
         return Err(ErrorKind::NotFound.into());
     }
     if header.format == FORMAT { Ok((header, lines)) } else { Err(ErrorKind::InvalidData.into()) }
@@ -98,7 +100,7 @@ impl Record {
         self.is_complete() && self.state.resources().next().is_none()
     }
 
-    pub(super) fn is_complete(&self) -> bool {
+    pub(crate) fn is_complete(&self) -> bool {
         !self.header.incomplete
     }
 

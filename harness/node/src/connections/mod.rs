@@ -27,6 +27,7 @@ struct RemoteHost {
     introduction: Option<Introduction>,
     /// Its inventory, until its welcome follows.
     inventory: Option<BTreeMap<String, Resource>>,
+    is_incomplete: bool,
     has_sent_inventory: bool,
     reported_unreadable: BTreeSet<Unread>,
 }
@@ -38,6 +39,8 @@ pub(crate) enum Output {
     /// The host has accepted the connection, and has this inventory. `pacemaker-remoted` has none.
     Connected {
         inventory: Option<BTreeMap<String, Resource>>,
+        /// Whether nothing else can be active there.
+        is_complete: bool,
         is_handed_over: bool,
     },
     /// No result will come any more.
@@ -88,11 +91,16 @@ impl Connections {
     fn handle_message(&mut self, remote: &str, message: FromRemote) {
         match message {
             FromRemote::Welcome { uptime, next_call, standby } => {
-                let inventory = self.hosts.remove(remote).and_then(|host| host.inventory);
+                let RemoteHost { inventory, is_incomplete, .. } = self.hosts.remove(remote).unwrap_or_default();
+                let is_complete = inventory.is_some() && !is_incomplete;
                 let host = RemoteHost { has_sent_inventory: inventory.is_some(), ..RemoteHost::default() };
                 self.hosts.insert(remote.to_owned(), host);
                 // The claims of the host come first: the controller may send it operations at once.
-                self.outbox.push(Output::Connected { inventory, is_handed_over: self.taking_over.contains(remote) });
+                self.outbox.push(Output::Connected {
+                    inventory,
+                    is_complete,
+                    is_handed_over: self.taking_over.contains(remote),
+                });
                 self.outbox.push(Output::Controller(RemoteInput::Connected { uptime, next_call, standby }));
             }
             FromRemote::Pong => self.outbox.push(Output::Controller(RemoteInput::Pong)),
@@ -122,6 +130,7 @@ impl Connections {
                 // The driver logs it.
                 Ok(Later::Transcript(_)) => {}
                 Ok(Later::Inventory(all)) => self.hosts.entry(remote.to_owned()).or_default().inventory = Some(all),
+                Ok(Later::IncompleteInventory) => self.hosts.entry(remote.to_owned()).or_default().is_incomplete = true,
                 Ok(Later::CheckWatchdog(_) | Later::Entry(..)) => {}
                 Err(unread) => self.report_unreadable(remote, unread),
             },

@@ -20,21 +20,32 @@ use harness_ownership::inventory::{Entry, State};
 use harness_ownership::{Refusal, Role};
 use policy_core::coordinator::controller::{Operation, Report};
 use policy_core::scheduler::graph::Primitive;
+use policy_core::scheduler::holdings::Holding;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// One machine, as the node that sends it operations knows it.
 #[derive(Clone, Debug, Default)]
 struct Machine {
     inventory: Inventory,
-    /// The probes with other parameters than their entries have, by call. Each has its first result once it is
-    /// repeated.
-    probes: BTreeMap<u32, (Operation, Option<Report>)>,
+    /// The probes with other parameters than their entries have, by call.
+    probes: BTreeMap<u32, Probe>,
     /// Ids that have left the configuration, and have a claim here but no entry.
     disputed: BTreeSet<String>,
     /// The entries that a probe has made. Their services may have been started under other ids.
     found: BTreeSet<String>,
-    /// It is a remote node that has sent its inventory, so nothing else can be active there.
+    /// It is a remote node that has sent a complete inventory, so nothing else can be active there.
     has_reported: bool,
+}
+
+/// A probe that may have to be repeated with the parameters of its entry ([OW-9.2]).
+#[derive(Clone, Debug)]
+struct Probe {
+    ordered: Operation,
+    repetition: Operation,
+    /// Whether the entry has another disk or address, and would take the new one over from a probe that finds it.
+    may_find_another: bool,
+    /// The result of the ordered one, once it is repeated.
+    first: Option<Report>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -113,6 +124,12 @@ impl Machines {
         &self.own.inventory
     }
 
+    /// What the entry of a resource holds, if there is one.
+    pub(crate) fn holding(&mut self, cx: &Context<'_>, remote: Option<&str>, name: &str) -> Holding {
+        let entry = self.get(remote).and_then(|machine| machine.inventory.entries().get(name));
+        entry.map(|it| it.definition.holding(cx)).unwrap_or_default()
+    }
+
     /// The next change of that inventory to record.
     pub(crate) fn poll_change(&mut self) -> Option<supervisor::Message> {
         supervisor::poll_change(&mut self.own.inventory)
@@ -179,10 +196,10 @@ impl Machines {
         cx: &Context<'_>,
         remote: &str,
         resources: Option<BTreeMap<String, Resource>>,
+        is_complete: bool,
         is_handed_over: bool,
     ) {
-        let before =
-            self.remote.insert(remote.to_owned(), Machine { has_reported: resources.is_some(), ..Machine::default() });
+        let before = self.remote.insert(remote.to_owned(), Machine { has_reported: is_complete, ..Machine::default() });
         self.needs_review = true;
         debug_assert!(before.is_none(), "the last connection has ended");
         let mut primitives = Vec::new();
@@ -247,9 +264,11 @@ impl Machines {
         match entry.filter(|it| !it.definition.is_same_service(&Definition::of(operation))) {
             Some(entry) if needs_entry => entry.definition.apply_to(operation),
             Some(entry) => {
-                let mut second = operation.clone();
-                entry.definition.apply_to(&mut second);
-                machine.probes.insert(operation.call, (second, None));
+                let (ordered, mut repetition) = (operation.clone(), operation.clone());
+                entry.definition.apply_to(&mut repetition);
+                let may_find_another = matches!(entry.state, State::Inherited | State::Unprobed)
+                    && entry.definition.compare_identifiers(cx, &Definition::of(operation)).contains(&false);
+                machine.probes.insert(operation.call, Probe { ordered, repetition, may_find_another, first: None });
             }
             None => {}
         }

@@ -133,7 +133,7 @@ impl Machines {
         }
     }
 
-    /// The stop of a deleted resource may have ended a service that was also found under another id.
+    /// The stop of a deleted or changed resource may have ended a service that was also found under another id.
     pub(super) fn note_stopped(
         &mut self,
         cx: &Context<'_>,
@@ -143,12 +143,18 @@ impl Machines {
     ) {
         let Some(machine) = self.get(remote) else { return };
         machine.found.remove(seen.resource);
-        if seen.is_probe() || machine.found.is_empty() || claims.is_configured(cx, seen.resource) {
+        if seen.is_probe() || machine.found.is_empty() {
             return;
         }
+        let is_deleted = !claims.is_configured(cx, seen.resource);
+        let may_be_it = |(name, other): (&Name, &Definition)| {
+            let is_another = base_name(name) != base_name(seen.resource);
+            (is_deleted && other.agent.same(&seen.definition.agent))
+                || (is_another && seen.definition.compare_identifiers(cx, other).contains(&true))
+        };
         let Some(Machine { found, inventory, .. }) = self.get(remote) else { return };
         let all = found.iter().filter_map(|name| inventory.entries().get_key_value(name.as_str()));
-        let alike = all.filter(|(_, it)| it.state == State::Known && it.definition.agent.same(&seen.definition.agent));
+        let alike = all.filter(|(name, it)| it.state == State::Known && may_be_it((name, &it.definition)));
         for resource in alike.map(|(name, it)| it.definition.primitive(name)).collect::<Vec<_>>() {
             if claims.is_configured(cx, &resource.id) {
                 self.probe_again(remote, resource);
@@ -190,7 +196,10 @@ impl Machines {
         refused: &Primitive,
     ) {
         if base_name(claimed) != base_name(&refused.id) {
-            self.probe_again(remote, refused.clone());
+            // The status may lack a configured resource that holds the disk or address of the refused one.
+            let entry = self.get(remote).and_then(|machine| machine.inventory.entries().get(claimed));
+            let holder = entry.map(|it| it.definition.primitive(claimed)).filter(|_| claims.is_configured(cx, claimed));
+            self.probe_again(remote, holder.unwrap_or_else(|| refused.clone()));
         } else if self.entry_state(remote, claimed).is_some() || claims.is_configured(cx, claimed) {
             self.probe_again(remote, Primitive { id: claimed.to_owned(), ..refused.clone() });
         } else if let Some(machine) = self.get(remote) {

@@ -1,6 +1,6 @@
 //! Judges the result of an operation by the inventory of its machine, and records it there.
 
-use super::{ForController, Machines, Output};
+use super::{ForController, Machines, Output, Probe};
 use crate::context::Context;
 use crate::inventory::Observation;
 use crate::ownership::Claims;
@@ -13,7 +13,7 @@ pub(crate) enum Judgement {
     Unrecorded(Report),
     /// The probe is repeated with the parameters of the entry.
     Repeated,
-    /// That has found nothing either. Judge this result of this operation instead, then [send the
+    /// That has found nothing. Judge this result of this operation instead, then [send the
     /// entry](Machines::send_entry).
     Replaced(Box<Operation>, Report),
     /// Tell the claims of the outcome, then [record](Machines::record) it. The report is for the controller.
@@ -46,18 +46,32 @@ impl Machines {
         let former = if is_new { self.former_ids(cx, claims, remote, seen) } else { Vec::new() };
         let Some(machine) = self.get(remote) else { return Judgement::Unrecorded(report) };
         let outcome = machine.inventory.judge(former.first().map_or(seen.resource, |it| it), seen.outcome());
+        let finds_nothing = matches!(seen.outcome(), Outcome::Stopped | Outcome::NotInstalled);
         match machine.probes.remove(&call) {
-            Some((second, None)) if matches!(seen.outcome(), Outcome::Stopped | Outcome::NotInstalled) => {
-                machine.probes.insert(call, (second.clone(), Some(report)));
-                self.outbox.push(Output::Run(second));
+            Some(probe @ Probe { first: None, may_find_another, .. })
+                if finds_nothing || (may_find_another && seen.finds_it_running()) =>
+            {
+                let repetition = probe.repetition.clone();
+                machine.probes.insert(call, Probe { first: Some(report), ..probe });
+                self.outbox.push(Output::Run(repetition));
                 return Judgement::Repeated;
             }
-            // The earlier parameters may have been corrected because they do not work at all.
-            Some((second, Some(first))) if !seen.finds_it_running() => {
-                return Judgement::Replaced(Box::new(second), if outcome == Outcome::Stopped { report } else { first });
+            Some(Probe { ordered, repetition, first: Some(first), .. }) if !seen.finds_it_running() => {
+                // The service was changed by hand, too.
+                if Observation::of_remote(&ordered, &first).finds_it_running() {
+                    return Judgement::Replaced(Box::new(ordered), first);
+                }
+                // The earlier parameters may have been corrected because they do not work at all.
+                let report = if outcome == Outcome::Stopped { report } else { first };
+                return Judgement::Replaced(Box::new(repetition), report);
             }
             // The scheduler sees that the parameters have changed, and restarts the resource.
-            Some((second, Some(_))) => self.tell_controller(ForController::RedefineOperation(second)),
+            Some(Probe { repetition, first: Some(_), may_find_another, .. }) => {
+                self.tell_controller(ForController::RedefineOperation(repetition));
+                if may_find_another {
+                    self.send_entry(remote, seen.resource);
+                }
+            }
             _ if seen.outcome() == Outcome::NotInstalled && outcome != Outcome::Stopped => {
                 // After a failed probe, the scheduler stops the resource.
                 let detail = if report.exit_reason.is_empty() { "not installed" } else { &report.exit_reason };

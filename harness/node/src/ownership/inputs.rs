@@ -15,7 +15,7 @@ use policy_core::coordinator::controller::{NodeId, State};
 impl Ownership {
     /// The configuration has changed.
     pub(crate) fn configure(&mut self, cx: &Context<'_>, watchdog: &Watchdog) {
-        self.limits = None;
+        let before = self.limits.take();
         self.note_inherited_remotes(cx);
         self.update_nodes(cx, watchdog);
         let (cib, id) = (cx.cib(), cx.config.id.to_string());
@@ -26,6 +26,7 @@ impl Ownership {
             self.record.leave();
         }
         self.update_quorum(cx);
+        self.give_up_removed(cx, before.as_ref());
     }
 
     /// A listed node that has left resources running counts even if it was deleted from the CIB.
@@ -51,6 +52,7 @@ impl Ownership {
     /// The group or the ring has changed. Call [`Self::update_support`] next.
     pub(crate) fn begin_view(&mut self, cx: &Context<'_>) {
         debug_assert!(self.can_begin_view(cx), "a view needs a synchronised ring and a group");
+        self.forget_holdings(cx);
         let stayed = std::mem::replace(&mut self.stayed, cx.group().iter().copied().collect());
         let view = View {
             id: cx.membership.view_number().into(),
@@ -77,7 +79,10 @@ impl Ownership {
             self.record.reset();
         } else if cx.releases.are_introduced(cx.group()) && !cx.group().is_empty() {
             match std::mem::replace(&mut self.support, Support::All) {
-                Support::Unknown(held) => held.into_iter().for_each(|it| self.send(Content::Record(it))),
+                Support::Unknown(held) => {
+                    self.repeat_holdings(cx);
+                    held.into_iter().for_each(|it| self.send(Content::Record(it)));
+                }
                 Support::All => {}
                 // The cluster has left Pacemaker's protocol. Its first view is still to come.
                 Support::BesidePacemaker => self.support = Support::BesidePacemaker,
@@ -86,7 +91,7 @@ impl Ownership {
     }
 
     pub(super) fn send(&mut self, content: Content) {
-        self.outbox.push(Output::Send(Message(content)));
+        self.outbox.push(Output::Send(Message(content, std::mem::take(&mut self.holdings.unsent))));
     }
 
     pub(crate) fn handle_message(
@@ -96,6 +101,7 @@ impl Ownership {
         from: NodeId,
         message: Message,
     ) {
+        self.handle_holdings(cx, from, message.1);
         match message.0 {
             Content::Record(_) if matches!(self.support, Support::BesidePacemaker) => {}
             Content::Record(message) => {
@@ -125,6 +131,7 @@ impl Ownership {
             let machine = machine_named(cx, &record.target);
             member_id(&machine).into_iter().for_each(|id| self.outbox.push(Output::ConfirmedOff(id)));
             self.record.handle_confirmation(machine);
+            self.confirm_removed(cx, &record.target);
         }
         self.record.handle_fencing_ended(record.id.0.as_str().into(), succeeded);
         if !succeeded && record.action != "on" {
@@ -147,7 +154,7 @@ impl Ownership {
     /// before the next output is handled. `is_leaving` says that the cluster will stop nothing more on this node.
     pub(crate) fn advance(&mut self, cx: &Context<'_>, watchdog: &Watchdog, is_leaving: bool) -> bool {
         use harness_ownership::Output::{Broadcast, Refuse, Run};
-        let Some(output) = self.record.poll_output() else { return false };
+        let Some(output) = self.record.poll_output().or_else(|| self.carry_holdings()) else { return false };
         match (output, &mut self.support) {
             (Broadcast(message), Support::All) => self.send(Content::Record(message)),
             (Broadcast(message), Support::Unknown(held)) => held.push(message),
@@ -173,6 +180,7 @@ impl Ownership {
         names.extend(self.left_without_result(cx).into_iter().chain(self.targets_since_fencing(cx)));
         let mut context = PlanContext::default();
         (context.required_fencing, context.newcomers) = (names, self.newcomers(cx));
+        context.outdated = self.outdated_holdings(cx);
         context
     }
 

@@ -6,6 +6,7 @@ use crate::context::Context;
 use cib_core::xml::Document;
 use harness_ownership::{Limit, Name, Role};
 use policy_core::Options;
+use policy_core::scheduler::holdings::{self, Identifier};
 use policy_core::scheduler::model::{Model, NodeKind, QuorumPolicy, Resource, ResourceFlags};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,6 +25,9 @@ pub(super) struct Limits {
     primitives: BTreeMap<String, Roles>,
     /// The names under which nodes know the resources; `None` if the configuration cannot be read.
     names: Option<BTreeSet<String>>,
+    /// What each primitive is configured to hold: on all nodes (`None`), or on each by its name.
+    identifiers: BTreeMap<String, BTreeMap<Option<String>, BTreeSet<Identifier>>>,
+    pub(super) has_fencing: bool,
     is_enforced: bool,
     /// Whether a partition without quorum keeps resources running, and restarts them.
     manages_without_quorum: bool,
@@ -71,8 +75,32 @@ impl Limits {
         let mut cib = configuration_of(cib);
         cib.append(cib.root(), "status");
         let model = policy_core::prepare(cib).ok().and_then(|cib| Model::read(&cib, options).ok());
-        let unreadable = || Limits { is_enforced: true, fences_unseen: true, ..Limits::default() };
-        model.as_ref().map_or_else(unreadable, Limits::of)
+        let unreadable = || Limits { has_fencing: true, is_enforced: true, fences_unseen: true, ..Limits::default() };
+        model.map_or_else(unreadable, |mut model| Limits::of(&model).with_identifiers(&mut model))
+    }
+
+    fn with_identifiers(mut self, m: &mut Model) -> Limits {
+        for r in m.top.iter().flat_map(|&top| m.family(top)).filter(|&r| m[r].is_primitive()).collect::<Vec<_>>() {
+            let name = if m[r].is(ResourceFlags::UNIQUE) { m.id(r) } else { primitive(m.id(r)) }.to_owned();
+            self.identifiers.entry(name).or_insert_with(|| {
+                let nodes =
+                    if holdings::depends_on_node(m, r) { m.nodes_in_order().map(Some).collect() } else { vec![None] };
+                let on =
+                    |node: Option<_>| (node.map(|it| m.node_name(it).to_owned()), holdings::configured(m, r, node));
+                nodes.into_iter().map(on).collect()
+            });
+        }
+        self
+    }
+
+    /// What a resource is configured to hold on a node.
+    pub(super) fn identifiers(&self, resource: &str, node: impl FnOnce() -> String) -> Option<&BTreeSet<Identifier>> {
+        let by_node = self.identifiers.get(resource)?;
+        by_node.get(&None).or_else(|| by_node.get(&Some(node())))
+    }
+
+    pub(super) fn has_resources(&self) -> bool {
+        self.names.as_ref().is_none_or(|names| !names.is_empty())
     }
 
     pub(super) fn relies_on_startup_fencing(&self) -> bool {
@@ -100,6 +128,8 @@ impl Limits {
                 primitives.clone().filter(|it| !it.is(ResourceFlags::REMOVED)).map(|it| name(it).to_owned()).collect(),
             ),
             primitives: primitives.map(|it| (primitive(model.text(it.id)).to_owned(), Roles::of(model, it))).collect(),
+            identifiers: BTreeMap::new(),
+            has_fencing: options.fencing_enabled,
             is_enforced: options.fencing_enabled && options.enable_startup_probes,
             manages_without_quorum: matches!(options.no_quorum_policy, QuorumPolicy::Freeze | QuorumPolicy::Demote),
             fences_unseen: options.startup_fencing,

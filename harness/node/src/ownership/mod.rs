@@ -1,11 +1,13 @@
 //! Passes every operation through the ownership record, and feeds that with the membership and fencing ([OW-1]).
 
 mod histories;
+mod holdings;
 mod inputs;
 mod limits;
 mod migrations;
 mod operations;
 mod refusals;
+mod removals;
 mod unseen_remotes;
 
 use self::limits::Limits;
@@ -58,6 +60,7 @@ pub(crate) struct Ownership {
     /// Operations that wait for the record's answer, by machine and call.
     waiting: BTreeMap<(Name, u32), controller::Operation>,
     limits: Option<Limits>,
+    holdings: holdings::Holdings,
     refusals: Refusals,
     hidden_migrations: migrations::HiddenMigrations,
     unseen: unseen_remotes::UnseenRemotes,
@@ -120,6 +123,7 @@ impl Ownership {
             is_disabled: false,
             waiting: BTreeMap::new(),
             limits: None,
+            holdings: holdings::Holdings::default(),
             refusals: Refusals::default(),
             hidden_migrations: migrations::HiddenMigrations::default(),
             unseen: unseen_remotes::UnseenRemotes::default(),

@@ -1,11 +1,13 @@
 //! Translates operations and their results for the record.
 
 use super::histories::is_other_service;
+use super::holdings::takes_parameters;
 use super::limits::primitive;
 use super::{Output, Ownership, machine, machine_named, member_id, name_of_machine};
 use crate::cib::has_history;
 use crate::connections::Connections;
 use crate::context::Context;
+use crate::inventory::Definition;
 use crate::watchdog::Watchdog;
 use harness_ownership::{Limit, Name, Operation, Outcome, Refusal, Role, Task};
 use policy_core::coordinator::controller;
@@ -36,6 +38,7 @@ impl Ownership {
             "migrate_to" => {
                 let target = machine_named(cx, asked.meta("migrate_target").unwrap_or_default());
                 operation.guests.extend(self.with_launcher(cx, &target));
+                self.hold_on_target((target.clone(), operation.resource.clone()), Definition::of(&asked).holding(cx));
                 Task::MigrateTo(target)
             }
             _ => Task::Other,
@@ -45,11 +48,15 @@ impl Ownership {
         if limit.is_some() {
             self.excuse_absent_nodes(cx, watchdog);
         }
+        if takes_parameters(&asked) {
+            let instance = (operation.machine.clone(), operation.resource.clone());
+            self.hold(instance, Some(asked.call), Definition::of(&asked).holding(cx));
+        }
         self.waiting.insert((operation.machine.clone(), operation.call), asked);
         self.record.request(operation, limit);
     }
 
-    fn limit(&mut self, cx: &Context<'_>, resource: &str, role: Role) -> Option<Limit> {
+    pub(super) fn limit(&mut self, cx: &Context<'_>, resource: &str, role: Role) -> Option<Limit> {
         self.is_on(cx).then(|| self.limits(cx).of_role(resource, role, cx.is_quorate()))?
     }
 
@@ -85,7 +92,10 @@ impl Ownership {
         operation: controller::Operation,
         may_activate: impl FnOnce() -> bool,
     ) {
-        let former = self.claims_under_former_ids(cx, &operation);
+        let mut former = self.claims_under_former_ids(cx, &operation);
+        if former.is_empty() {
+            former = self.claims_on_parameters(cx, &operation);
+        }
         if !former.is_empty() {
             self.cancel_operation(cx, operation, Refusal::Owned(former));
         } else if self.lacks_quorum_for_host(cx, &operation)
@@ -119,7 +129,8 @@ impl Ownership {
             let machine = machine_named(cx, &node);
             claims.extend(record.claims(role, |name| name == id).into_iter().filter(|claim| claim.0 == machine));
         }
-        claims.into_iter().collect()
+        // No probe can tell the resources of a removed machine from others. What they hold still counts.
+        claims.into_iter().filter(|(machine, _)| !self.is_removed(cx, machine)).collect()
     }
 
     /// Refuses an operation that the record has allowed.
@@ -174,6 +185,7 @@ impl Ownership {
 
     pub(crate) fn handle_disconnected(&mut self, remote: &str) {
         self.waiting.retain(|(machine, _), _| &**machine != remote);
+        self.holdings.disconnect(remote);
         self.record.handle_disconnected(remote);
     }
 

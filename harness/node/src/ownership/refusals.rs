@@ -9,7 +9,7 @@ use crate::watchdog::Watchdog;
 use crate::wire::ownership::{Content, Dispute, Obstacle};
 use crate::{NodeEvent, RefusedOperation};
 use cib_core::xml::Document;
-use harness_ownership::{Name, Refusal, Role};
+use harness_ownership::{Name, Refusal};
 use policy_core::coordinator::attributes::Request;
 use policy_core::coordinator::controller::Operation;
 use policy_core::display::report::REFUSED;
@@ -57,6 +57,7 @@ impl Ownership {
             Refusal::Owned(_) => Claims(names),
         };
         let Operation { resource, task, remote, .. } = operation.clone();
+        self.end_holding(cx, remote.as_deref(), &resource, operation.call);
         let node = remote.unwrap_or_else(|| cx.config.name.clone());
         let refused = RefusedOperation { resource: resource.clone(), task, node, reason };
         self.outbox.emit(NodeEvent::Refused(refused.clone()));
@@ -70,12 +71,13 @@ impl Ownership {
             }
         }
         let (gone, obstacles): (Vec<_>, Vec<_>) = obstacles.into_iter().partition(|it| self.is_gone(cx, &it.0));
-        for (host, _) in obstacles.iter().filter(|_| !is_repeated) {
-            if self.is_deleted_host(cx, host) {
+        for (machine, _) in obstacles.iter().filter(|_| !is_repeated) {
+            if self.is_removed(cx, machine) {
+                let name = name_of_machine(cx, machine);
                 self.outbox.call_attention(format!(
-                    "{host} is no longer configured, so the cluster can neither probe nor fence it. Add its connection \
-                    again, or stop its resources by hand and run `stonith_admin --confirm {}`",
-                    cib_core::quoting::shell(host)
+                    "{name} is no longer configured, so the cluster can neither probe nor fence it. Add it again, or \
+                    stop its resources by hand and run `stonith_admin --confirm {}`",
+                    cib_core::quoting::shell(&name)
                 ));
             }
         }
@@ -105,29 +107,11 @@ impl Ownership {
         self.outbox.push(Output::Attribute(Request::update(&format!("{REFUSED}{resource}"), text, &cx.config.name)));
     }
 
-    /// Whether a machine was removed from the cluster, or is a guest whose launcher runs nowhere.
+    /// Whether a machine is a guest whose launcher runs nowhere.
     fn is_gone(&mut self, cx: &Context<'_>, machine: &Name) -> bool {
-        if let Some(id) = member_id(machine) {
-            let is_configured = configured_members(cx.cib()).any(|member| member.0 == id);
-            return !is_configured && cx.config.totem.node(id).is_none() && !cx.members().contains(&id);
-        }
-        if !self.is_deleted_host(cx, machine) {
-            let configured = self.limits(cx).remotes.get(machine).cloned().flatten();
-            let record = &self.record;
-            let launcher = configured.as_ref().or(record.launcher_of(machine));
-            return launcher.is_some_and(|launcher| record.owners(launcher).next().is_none());
-        }
-        // Deleting a connection stops nothing. Only the resources that were deleted with it are given up.
-        let claims = self.record.claims(Role::Started, |_| true);
-        !claims.iter().any(|(owner, resource)| owner == machine && self.is_configured(cx, resource))
-    }
-
-    /// Whether a machine is a remote host that is neither configured nor connected.
-    fn is_deleted_host(&mut self, cx: &Context<'_>, machine: &Name) -> bool {
-        member_id(machine).is_none()
-            && !self.limits(cx).remotes.contains_key(machine)
-            && self.record.launcher_of(machine).is_none()
-            && !cx.controller.remotes().any(|it| it.member && *it.name == **machine)
+        let configured = self.limits(cx).remotes.get(machine).cloned().flatten();
+        let launcher = configured.as_ref().or(self.record.launcher_of(machine));
+        launcher.is_some_and(|launcher| self.record.owners(launcher).next().is_none())
     }
 
     /// Each owner that can be reached probes its resource again. The others have to be fenced.
@@ -163,7 +147,10 @@ impl Ownership {
         }
         // What a node has left running in its maintenance is not to be recovered.
         let spared = self.limits(cx).in_maintenance.clone();
-        for (obstacle, &(first, last)) in &self.refusals.obstacles {
+        for (obstacle, &(first, last)) in &self.refusals.obstacles.clone() {
+            if self.is_removed(cx, &obstacle.0) {
+                continue;
+            }
             let id = member_id(&obstacle.0);
             let is_due = self.record.is_settled() && (id.is_some() || last >= first + CONNECT_TIME);
             if is_due && !(obstacle.1.is_some() && spared.contains(&obstacle.0)) && self.persists(cx, obstacle, last) {
@@ -184,7 +171,7 @@ impl Ownership {
         next_review.take_if(|at| *at <= cx.now).map(|_| std::mem::take(obstacles)).unwrap_or_default()
     }
 
-    /// Forgets an obstacle that has ended, and ends that of a removed machine.
+    /// Forgets an obstacle that has ended, and ends that of a guest whose launcher has.
     pub(crate) fn review_obstacle(&mut self, cx: &Context<'_>, obstacle: Obstacle, times: (Duration, Duration)) {
         if !self.persists(cx, &obstacle, times.1) {
             return;

@@ -1,7 +1,7 @@
 //! Refuses to delete a remote host or guest that may still run services from before a restart of the cluster.
 //!
 //! Until it is connected, neither the status nor the record knows of them. After its deletion, nothing would probe or
-//! fence it ([OW-9.4]).
+//! fence it ([OW-13]).
 
 use super::Ownership;
 use super::limits::Limits;
@@ -53,21 +53,20 @@ impl Ownership {
         }
     }
 
-    /// Why a client must not change the CIB to `after`, if that deletes such a node.
-    pub(crate) fn object_to_deletion(&mut self, cx: &Context<'_>, after: &Document) -> Option<String> {
+    /// Whether there are such nodes.
+    pub(super) fn has_unseen_remotes(&mut self, cx: &Context<'_>) -> bool {
         if let Some(configuration) = self.unseen.unread.take() {
             self.unseen.nodes = Limits::read(&configuration, &cx.scheduling()).remotes;
         }
         if !self.unseen.nodes.is_empty() && cx.has_coordinator() {
             self.forget_seen_remotes(cx);
         }
-        if self.unseen.nodes.is_empty() || !self.is_shared() || !self.limits(cx).relies_on_startup_fencing() {
-            return None;
-        }
-        let kept = Limits::read(after, &cx.scheduling()).remotes;
-        let configured = self.limits(cx).remotes.clone();
-        let is_deleted = |it: &(&Name, _)| configured.contains_key(it.0) && !kept.contains_key(it.0);
-        let (name, launcher) = self.unseen.nodes.iter().find(is_deleted)?;
+        !self.unseen.nodes.is_empty()
+    }
+
+    /// Why these remote nodes must not be deleted, if one of them is such a node.
+    pub(super) fn object_for_unseen(&self, deleted: &BTreeSet<Name>) -> Option<String> {
+        let (name, launcher) = self.unseen.nodes.iter().find(|(name, _)| deleted.contains(*name))?;
         let remedy = match launcher {
             Some(launcher) if self.record.owners(launcher).next().is_none() => {
                 format!("to all other nodes, which may run {launcher}")

@@ -77,6 +77,8 @@ pub(crate) enum Later {
     CheckWatchdog(String),
     /// From a host, before its welcome: its inventory. The body is JSON.
     Inventory(std::collections::BTreeMap<String, Resource>),
+    /// From a host, before its welcome: an earlier process may have left resources that the inventory lacks.
+    IncompleteInventory,
     /// To a host: an entry of its inventory begins or ends without an operation there. The body is JSON.
     Entry(String, Option<Resource>),
 }
@@ -122,6 +124,7 @@ impl Later {
             Later::ToleratedTimeout(timeout) => json("tolerated-timeout", timeout),
             Later::Transcript(transcript) => json("transcript", transcript),
             Later::Inventory(resources) => json("inventory", resources),
+            Later::IncompleteInventory => Named { kind: "incomplete-inventory".to_owned(), body: Vec::new() },
             Later::Entry(name, resource) => json("entry", &(name, resource)),
         }
     }
@@ -141,6 +144,7 @@ impl Later {
             "transcript" => serde_json::from_slice(body).map(Later::Transcript).map_err(|_| Unread::Cut),
             "tolerated-timeout" => serde_json::from_slice(body).map(Later::ToleratedTimeout).map_err(|_| Unread::Cut),
             "inventory" => serde_json::from_slice(body).map(Later::Inventory).map_err(|_| Unread::Cut),
+            "incomplete-inventory" => Ok(Later::IncompleteInventory),
             "entry" => serde_json::from_slice(body).map(|(name, it)| Later::Entry(name, it)).map_err(|_| Unread::Cut),
             "check-watchdog" => field(&mut body)?.map(Later::CheckWatchdog).ok_or(Unread::Cut),
             kind => Err(Unread::Kind(kind.escape_debug().take(MAX_NAME_LEN).collect())),

@@ -159,6 +159,8 @@ pub struct RemoteExecutor {
     next_call: u32,
     operations: BTreeMap<u32, Operation>,
     inventory: Inventory,
+    /// An earlier process may have left resources that have no entry.
+    is_incomplete: bool,
     outputs: VecDeque<RemoteHostOutput>,
     /// The introduction of the node that is served.
     node: Option<Introduction>,
@@ -180,6 +182,7 @@ impl RemoteExecutor {
             next_call: 1,
             operations: BTreeMap::new(),
             inventory: Inventory::default(),
+            is_incomplete: false,
             outputs: VecDeque::new(),
             node: None,
             notices: VecDeque::new(),
@@ -198,6 +201,12 @@ impl RemoteExecutor {
     #[doc(hidden)]
     pub fn inherit(&mut self, recorded: &NodeState) {
         recorded.resources().for_each(|(name, resource)| self.inventory.insert(&name, resource.inherited()));
+    }
+
+    /// That record could not be read whole, so anything may be active.
+    #[doc(hidden)]
+    pub fn note_incomplete_inventory(&mut self) {
+        self.is_incomplete = true;
     }
 
     /// The next change of the inventory. Record all of them before the next output is carried out.
@@ -244,7 +253,11 @@ impl RemoteExecutor {
                 }
                 Ok(Later::Entry(name, None)) => self.inventory.remove(&name),
                 Ok(
-                    Later::Transcript(_) | Later::ToleratedTimeout(_) | Later::CheckWatchdog(_) | Later::Inventory(_),
+                    Later::Transcript(_)
+                    | Later::ToleratedTimeout(_)
+                    | Later::CheckWatchdog(_)
+                    | Later::Inventory(_)
+                    | Later::IncompleteInventory,
                 ) => {}
                 Err(unread) => self.report_unreadable(unread),
             },
@@ -272,6 +285,9 @@ impl RemoteExecutor {
             }
         }
         self.send(&FromRemote::Later(Later::Inventory(inventory::resources(&self.inventory)).encode()));
+        if self.is_incomplete {
+            self.send(&FromRemote::Later(Later::IncompleteInventory.encode()));
+        }
         let uptime = now.saturating_sub(self.started);
         self.send(&FromRemote::Welcome { uptime, next_call: self.next_call, standby: self.standby });
         self.send(&FromRemote::Later(Later::Introduction(Introduction::here(None)).encode()));

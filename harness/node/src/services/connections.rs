@@ -25,10 +25,12 @@ impl Services {
         match output {
             Output::Driver(output) => self.output(crate::Output::Remote { remote: remote.to_owned(), output }),
             Output::Controller(input) => self.controller.handle_remote(now, remote, input),
-            Output::Connected { inventory, is_handed_over } => {
+            Output::Connected { inventory, is_complete, is_handed_over } => {
                 self.on_connection(now, remote, Output::Disconnected);
                 self.ownership.handle_connected(remote);
-                self.with_machines(now, |it, cx, _| it.inherit_remote(cx, remote, inventory, is_handed_over));
+                self.with_machines(now, |it, cx, _| {
+                    it.inherit_remote(cx, remote, inventory, is_complete, is_handed_over)
+                });
             }
             Output::Disconnected => {
                 self.machines.disconnect(remote);

@@ -18,6 +18,7 @@ impl Services {
         if let Err(error) = self.executor.request(now, translate::operation(operation)) {
             let of = (&*operation.resource, operation.call);
             self.ownership.note_result(&context!(self, now), None, of, Outcome::Unknown);
+            self.ownership.end_holding(&context!(self, now), None, of.0, of.1);
             self.controller.handle_report(now, operation.call, translate::refused(&error));
         }
     }

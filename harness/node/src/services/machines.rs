@@ -33,10 +33,20 @@ impl Services {
             }
             Output::Claim { remote, name, role, source } => {
                 self.ownership.claim_entry(&cx, remote.as_deref(), &name, role, source.as_deref());
+                self.update_holding(now, remote.as_deref(), &name);
             }
-            Output::Release { remote, name } => self.ownership.release_claims(&cx, remote.as_deref(), &name),
+            Output::Release { remote, name } => {
+                self.ownership.release_claims(&cx, remote.as_deref(), &name);
+                self.update_holding(now, remote.as_deref(), &name);
+            }
             Output::Controller(call) => self.tell_controller(now, call),
         }
+    }
+
+    /// An entry may have changed. Call this before the record is drained.
+    fn update_holding(&mut self, now: Duration, remote: Option<&str>, resource: &str) {
+        let holding = self.machines.holding(&context!(self, now), remote, resource);
+        self.ownership.note_holding(&context!(self, now), remote, resource, holding);
     }
 
     fn tell_controller(&mut self, now: Duration, call: ForController) {
@@ -81,6 +91,8 @@ impl Services {
                 }
                 self.ownership.note_result(&cx, remote, (seen.resource, call), proof.outcome);
                 self.with_machines(now, |it, cx, claims| it.record(cx, claims, remote, seen, proof));
+                self.update_holding(now, remote, seen.resource);
+                self.ownership.end_holding(&context!(self, now), remote, seen.resource, call);
                 // Only now, because this may start the next operation.
                 self.drain_ownership(now);
                 Some(report)

@@ -210,7 +210,8 @@ impl Message {
             Message::Inquiry(inquiry) => framed(stamp, "inquiry", inquiry),
             Message::Finding(finding) => framed(stamp, "finding", finding),
             Message::Orders(orders) => framed(stamp, "orders", orders),
-            Message::Ownership(message) => framed(stamp, "ownership", message),
+            Message::Ownership(message) if message.1.is_empty() => framed(stamp, "ownership", message),
+            Message::Ownership(message) => framed(stamp, "ownership", &(message, &message.1)),
             Message::Migration(message) => framed(stamp, "migration", message),
             Message::Watchdogs(message) => framed(stamp, "watchdogs", message),
         }
@@ -294,7 +295,9 @@ impl Message {
             "inquiry" => fields.first().map(Message::Inquiry),
             "finding" => fields.first().map(Message::Finding),
             "orders" => fields.first().map(Message::Orders),
-            "ownership" => fields.first().map(Message::Ownership),
+            "ownership" => fields.first().and_then(|content| {
+                Ok(Message::Ownership(ownership::Message(content, fields.next()?.unwrap_or_default())))
+            }),
             "migration" => fields.first().map(Message::Migration),
             "watchdogs" => fields.first().map(Message::Watchdogs),
             // Only one level of compression, which bounds recursion and expansion.

@@ -3,12 +3,31 @@
 use harness_ownership::Name;
 use policy_core::coordinator::controller::NodeId;
 use policy_core::scheduler::graph::Primitive;
+use policy_core::scheduler::holdings::Holding;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A message about ownership.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Message(pub(crate) Content);
+pub struct Message(pub(crate) Content, #[serde(skip)] pub(crate) Holdings);
+
+/// A machine and a resource.
+pub(crate) type Instance = (Name, Name);
+
+/// What instances hold ([OW-12.1]). This is the second field of the body, unless it is empty.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Holdings {
+    /// On the sender's machine, and those that it is connected to. Each replaces what was known.
+    pub(crate) own: BTreeMap<Instance, Holding>,
+    /// On other machines. Each is added to what was known.
+    pub(crate) relayed: BTreeMap<Instance, Holding>,
+}
+
+impl Holdings {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.own.is_empty() && self.relayed.is_empty()
+    }
+}
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Content {
@@ -62,5 +81,15 @@ pub(crate) fn samples() -> Vec<Message> {
             }
         }
     }
-    contents.into_iter().map(Message).collect()
+    contents.into_iter().map(|content| Message(content, Holdings::default())).collect()
+}
+
+/// The same for a message with holdings.
+#[cfg(test)]
+pub(crate) fn sample_with_holdings() -> Message {
+    let agent = Primitive { class: Some("ocf".into()), agent: Some("A".into()), ..Primitive::default() };
+    let holding = Holding::taken_by(&agent, &[("disk".into(), "b".into())]);
+    let on = |machine: &str, holding| [((machine.into(), "fs".into()), holding)].into();
+    let holdings = Holdings { own: on("#1", Holding::default()), relayed: on("#2", holding) };
+    Message(samples().pop().unwrap().0, holdings)
 }

@@ -94,6 +94,7 @@ pub(super) fn remove(cluster: &Cluster, name: &str) -> Result<(), Problem> {
     let cib = NodeClient::at(None).read()?;
     let known = all(&cib).into_iter().find(|host| host.name == name && connection(&cib, name).is_some());
     let host = known.ok_or_else(|| format!("{name} is not a remote host of this cluster"))?;
+    super::removal::check(name)?;
     crm(&format!("--wait resource stop {name}"))?;
     crm(&format!("--wait configure delete {name}"))?;
     cib::edit(|cib| {

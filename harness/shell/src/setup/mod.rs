@@ -16,6 +16,7 @@ mod machines;
 mod nodes;
 mod prompts;
 pub(crate) mod reminders;
+mod removal;
 mod secrets;
 pub(crate) mod service;
 mod task;

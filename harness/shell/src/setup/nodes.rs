@@ -93,6 +93,7 @@ pub(super) fn remove(machines: &[Machine], cluster: &mut Cluster) -> Result<(), 
         if *node == cluster.nodes[0] || is_called(&host(), name) {
             return Err(format!("{name} is this machine: remove it from another node").into());
         }
+        super::removal::check(&node.name)?;
         gone.push(node.clone());
     }
     gone.sort_by_cached_key(runs);
@@ -113,6 +114,10 @@ pub(super) fn remove(machines: &[Machine], cluster: &mut Cluster) -> Result<(), 
         // outside the membership.
         if !within(LEAVE_TIMEOUT, || !runs(&node)) {
             return Err(format!("{name} still runs: `metronome setup --leave` there, then this command again").into());
+        }
+        // The status settles only after an election, if the node was the coordinator.
+        if !within(LEAVE_TIMEOUT, || super::removal::check(name).is_ok()) {
+            super::removal::check(name)?;
         }
         if !stopped {
             // A machine that is broken for good can still be removed.

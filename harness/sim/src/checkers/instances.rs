@@ -7,6 +7,7 @@
 //!
 //! Where its agent and parameters identify a service, it also counts under the ids that have left the configuration.
 
+use super::handovers::Handovers;
 use agents::model::{Role, World};
 use cib_core::xml::Document;
 use policy_core::scheduler::model::{Model, Resource, ResourceFlags, base_name};
@@ -14,7 +15,7 @@ use policy_core::{Options, prepare};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The id of an instance, and its node.
-type Place = (String, String);
+pub(super) type Place = (String, String);
 
 /// The role of everything that is active.
 pub(crate) type Active = BTreeMap<Place, Role>;
@@ -91,6 +92,7 @@ pub(crate) struct Instances {
     configured: BTreeSet<String>,
     /// The [identity](World::identity) that each instance had when it was last active.
     identities: BTreeMap<Place, String>,
+    handovers: Handovers,
 }
 
 impl Instances {
@@ -103,7 +105,8 @@ impl Instances {
 
     /// Takes the limits from a CIB. One that the scheduler refuses changes nothing, as it starts nothing.
     pub(crate) fn configure(&mut self, cib: &Document, clock: i64) {
-        let Some(model) = read_configuration(cib, clock) else { return };
+        let Some(mut model) = read_configuration(cib, clock) else { return };
+        self.handovers.configure(&mut model);
         self.configured = services(&model).map(|(id, _)| id.to_owned()).collect();
         for (id, primitive) in services(&model) {
             let is_protected =
@@ -118,6 +121,7 @@ impl Instances {
 
     /// Call this whenever instances have changed, before they are checked.
     pub(crate) fn identify(&mut self, world: &World) {
+        self.handovers.identify(world);
         for instance in world.instances() {
             let place = (instance.resource.to_owned(), instance.node.to_owned());
             match world.identity(instance.node, instance.resource) {
@@ -185,6 +189,10 @@ impl Instances {
                 }
                 if let Some(text) = exceeded(limits.active, &|it, _| is_copy(it)) {
                     return Some((resource, format!("runs {text}")));
+                }
+                let may_share = |id: &str| self.limits.get(id).is_none_or(|it| !it.unique && it.active.in_cluster > 1);
+                if let Some(text) = self.handovers.check(place, now, may_share) {
+                    return Some((resource, text));
                 }
             }
             let text = exceeded(limits.promoted, &|it, role| is_copy(it) && role == Role::Promoted);

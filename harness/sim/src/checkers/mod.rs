@@ -6,6 +6,7 @@ mod disruptions;
 pub(crate) mod durability;
 mod equal_copies;
 pub mod evs;
+mod handovers;
 mod healthy_majority;
 mod histories;
 pub(crate) mod instances;

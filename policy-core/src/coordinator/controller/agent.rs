@@ -33,7 +33,7 @@ pub enum Reload {
 pub struct AgentParameter {
     /// The parameter's name.
     pub name: String,
-    /// Marked `unique`.
+    /// Marked `unique`, or a part of a `unique-group`.
     pub unique: bool,
     /// Marked `reloadable`.
     pub reloadable: bool,

@@ -16,7 +16,11 @@ pub(super) struct AgentCache {
 impl AgentCache {
     /// The meta-data on which the result of an operation depends, if it is known.
     pub(super) fn get(&self, operation: &Operation) -> Option<Arc<AgentMeta>> {
-        self.known.get(&agent_of(&operation.agent, &operation.task)?)?.clone()
+        self.of(&agent_of(&operation.agent, &operation.task)?)
+    }
+
+    pub(super) fn of(&self, agent: &AgentKey) -> Option<Arc<AgentMeta>> {
+        self.known.get(agent)?.clone()
     }
 
     /// Whether the executor of an operation has to be asked for the meta-data. A start reads it again.

@@ -225,6 +225,12 @@ impl Controller {
         self.run(now);
     }
 
+    /// The meta-data of an agent, if an operation has needed it.
+    #[doc(hidden)]
+    pub fn agent_meta(&self, agent: &Primitive) -> Option<Arc<super::AgentMeta>> {
+        self.agents.of(&agent_of(agent, "start")?)
+    }
+
     /// Replaces `reload` and `reload-agent` by the one that the agent supports ([CT-6.1] step 5).
     fn map_reload(&self, operation: &mut Operation) {
         if !matches!(operation.task.as_str(), "reload" | "reload-agent") {

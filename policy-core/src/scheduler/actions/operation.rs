@@ -126,6 +126,10 @@ pub fn meta(
     let timeout = m.symbols.intern(&timeout);
     table.set(sym::TIMEOUT, timeout);
     validate_on_fail(m, r, task, op, &mut table);
+    let ignores = table.get(sym::ON_FAIL).is_some_and(|value| means_ignore(m, value));
+    if ignores && m.strict.enabled && !may_ignore_failure(m, r, task, interval_ms) {
+        table.remove(sym::ON_FAIL);
+    }
     set_start_delay(m, interval_ms, op, &mut table);
     // Messages must be repeated for every action.
     if !fences && m.messages.len() == messages {
@@ -216,6 +220,30 @@ fn validate_on_fail(m: &mut Model, r: ResourceIx, task: Task, op: Option<OpIx>, 
         ));
         table.remove(sym::ON_FAIL);
     }
+}
+
+fn means_ignore(m: &Model, on_fail: Symbol) -> bool {
+    ["ignore", "nothing"].iter().any(|word| m.text(on_fail).eq_ignore_ascii_case(word))
+}
+
+/// Whether `on-fail=ignore` counts for an operation that has it ([OW-3.1]). An ignored failure of a demotion, stop or
+/// probe lets the service start or be promoted elsewhere, so it takes a setting for that very stop or probe.
+pub(crate) fn may_ignore_failure(m: &mut Model, r: ResourceIx, task: Task, interval_ms: u32) -> bool {
+    if m[r].flags.any(ResourceFlags::FENCE_DEVICE | ResourceFlags::REMOTE_CONNECTION) {
+        return true;
+    }
+    if task != Task::Stop && !is_probe(task, interval_ms) {
+        return task != Task::Demote;
+    }
+    let op = find(m, r, task, interval_ms);
+    let mut ignores = |op, task| {
+        let mut table = TextMap::new();
+        crate::scheduler::config::op_meta_sets(m, r, op, task, interval_ms, &mut table);
+        let value = op.and_then(|op| m[op].on_fail).or(table.get(sym::ON_FAIL));
+        value.is_some_and(|value| means_ignore(m, value))
+    };
+    // Otherwise it is from `op_defaults`. No rule there names the operation `lrm_delete`.
+    (op.is_some() && ignores(op, task)) || !ignores(None, Task::LrmDelete)
 }
 
 /// Step 10 `[AC-3.4]` `[IN-14.5]`.

@@ -23,7 +23,7 @@ mod topology;
 mod values;
 
 pub use parameters::parameters;
-pub(crate) use parameters::{op_meta_sets, op_parameters};
+pub(crate) use parameters::{has_rules, op_meta_sets, op_parameters};
 pub(crate) use sets::Scope;
 
 pub(crate) use nodes::add_attributes;

@@ -36,7 +36,7 @@ fn sets_of(m: &mut Model, element: Element) -> ParameterSets {
     })
 }
 
-fn has_rules(m: &mut Model, resource: ResourceIx) -> bool {
+pub(crate) fn has_rules(m: &mut Model, resource: ResourceIx) -> bool {
     let mut at = Some(resource);
     while let Some(r) = at {
         let element = m[r].element;

@@ -12,6 +12,7 @@ mod colocations;
 mod deadlocks;
 mod dependencies;
 mod guests;
+mod handovers;
 mod limits;
 mod migrations;
 mod minimums;
@@ -64,6 +65,9 @@ pub struct PlanContext {
     pub required_fencing: Vec<String>,
     /// The actions of earlier transitions that have not ended. What depends on them is left out ([CT-5.16]).
     pub unfinished: Vec<Action>,
+    /// The instances that hold a disk or address which their resources have given up ([OW-12]).
+    #[doc(hidden)]
+    pub outdated: Vec<super::holdings::Outdated>,
 }
 
 /// The result of [`plan_transition`].
@@ -136,6 +140,7 @@ impl Planner<'_> {
         Model::read_with(cib, self.options, |strict| {
             strict.enabled = true;
             strict.fencing.extend(self.context.required_fencing.iter().cloned());
+            strict.outdated.clone_from(&self.context.outdated);
             strict.pins.clone_from(pins);
             strict.revisions = revisions;
             strict.reprobes = reprobes::Reprobes::read(cib);

@@ -98,7 +98,7 @@ fn has_other_parameters(m: &Model, r: ResourceIx, node: NodeIx, action: &Action)
 }
 
 /// Whether a healthy resource is restarted on its node, and nothing else has to go down after it.
-fn can_skip_restart(m: &Model, graph: &CompactGraph, r: ResourceIx) -> bool {
+pub(super) fn can_skip_restart(m: &Model, graph: &CompactGraph, r: ResourceIx) -> bool {
     let stays = m[r].assigned_node().is_some_and(|node| m[r].active[..] == [node]) && !m[r].is(ResourceFlags::FAILED);
     let Some(stop) = planned(m, r, Task::Stop, None).filter(|_| stays) else { return false };
     let (mut after, mut count) = (BTreeSet::from([stop.number()]), 0);

@@ -77,6 +77,7 @@ impl Model {
         safeguards.keep_minimums(self);
         safeguards.keep_limits(self, &changing);
         safeguards.order_surplus(self);
+        safeguards.order_handovers(self, &graph);
         safeguards.order_renamed(self, &graph);
         safeguards.act_after_reprobes(self, &graph);
         safeguards.start_after_first_connections(self, &graph);

@@ -1,0 +1,61 @@
+//! A resource gets the disk or address of another one only when the instance that holds it has stopped ([OW-12.2]).
+
+use super::presence::{action_of, planned, primitives};
+use super::renames::can_skip_restart;
+use super::safeguards::Safeguards;
+use super::{Level, Revision};
+use crate::scheduler::graph::CompactGraph;
+use crate::scheduler::holdings::{Holding, Outdated};
+use crate::scheduler::model::{Model, NodeIx, ResourceIx, Role, Task, base_name};
+
+/// The instance, if the status shows it as active or its probe is due. Otherwise the ownership record refuses the
+/// start, and has it probed.
+fn holder(m: &Model, outdated: &Outdated) -> Option<(ResourceIx, NodeIx)> {
+    let node = m.node(&outdated.node)?;
+    let is_meant = |&r: &ResourceIx| m.id(r) == outdated.resource || base_name(m.id(r)) == outdated.resource;
+    let probed = || primitives(m).filter(is_meant).find(|&r| planned(m, r, Task::Monitor, Some(node)).is_some());
+    Some((m[node].active.iter().copied().find(is_meant).or_else(probed)?, node))
+}
+
+fn explain(m: &Model, old: ResourceIx, node: NodeIx, parameter: &str) -> String {
+    let (old, name) = (m.id(old), m.node_name(node));
+    let remedy = if m[node].online() {
+        format!("Let the cluster stop {old}")
+    } else {
+        format!("Start {name}, or switch it off and run `stonith_admin --confirm {}`", cib_core::quoting::shell(name))
+    };
+    format!("{old} may still use its {parameter} on {name}. {remedy}")
+}
+
+impl Safeguards {
+    pub(super) fn order_handovers(&mut self, m: &Model, graph: &CompactGraph) {
+        let holders: Vec<_> = m.strict.outdated.iter().filter_map(|it| Some((holder(m, it)?, &it.holding))).collect();
+        for (step, a) in graph.steps.iter().map(|step| (step, action_of(step))).filter(|_| !holders.is_empty()) {
+            let task = m[a].task;
+            let takes = matches!(task, Task::Start | Task::Promote | Task::ReloadAgent) && !m[a].pseudo();
+            let Some((new, agent)) = m[a].resource.zip(step.action.primitive.as_ref()).filter(|_| takes) else {
+                continue;
+            };
+            let taken = Holding::taken_by(agent, &[&step.action.attributes[..], &step.action.params].concat());
+            for &((old, node), holding) in holders.iter().filter(|it| base_name(m.id(it.0.0)) != base_name(m.id(new))) {
+                let are_promoted = task == Task::Promote && m[old].role == Role::Promoted;
+                let Some(name) = holding.conflict(&taken, m[a].node != Some(node) && !are_promoted) else { continue };
+                // A probe that finds it leads to another plan.
+                let end = if m[old].active.contains(&node) { Task::Stop } else { Task::Monitor };
+                if let Some(end) = planned(m, old, end, Some(node)) {
+                    self.order(end, a);
+                    continue;
+                }
+                let reason = explain(m, old, node, name);
+                if planned(m, old, Task::ReloadAgent, Some(node)).is_some() {
+                    // Two reloads that exchange their values would wait for each other.
+                    self.revise(Revision::Restart(old, Level::Active), a, reason);
+                } else if task == Task::Start && can_skip_restart(m, graph, new) {
+                    self.revise(Revision::Freeze(new), a, reason);
+                } else {
+                    self.blocked.insert(a, reason);
+                }
+            }
+        }
+    }
+}
