@@ -57,10 +57,14 @@ fn unusable(error: impl std::fmt::Display) -> Failure {
     Failure::aside(format!("Could not upgrade the current CIB XML: {error}"), 78)
 }
 
-/// Changes the CIB. The tool is named as the client.
+/// Changes the CIB. The tool is named as the client. If the node refuses, its reason is printed, because no code has it.
 pub(crate) fn change(source: &Source, request: Request, tool: &str) -> Result<(), Code> {
     let request = Request { client: Some(tool.to_owned()), ..request };
-    source.perform(&request).map_err(|error| error.code())?.result
+    let response = source.perform(&request);
+    if let Err(crate::source::Unavailable::Node(harness_client::ClientError::Refused(reason))) = &response {
+        eprintln!("{tool}: {reason}");
+    }
+    response.map_err(|error| error.code())?.result
 }
 
 /// Writes a time as the tools show it, in local time.
