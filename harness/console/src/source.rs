@@ -7,7 +7,6 @@ use harness_client::playground::Controls;
 use harness_client::{ClientError, NodeClient};
 use harness_drive::cluster::{self, NodeReport};
 use harness_drive::control::{Answer, Question, Reply, Request, socket_path};
-use harness_node::risks::unsafe_votes;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -133,7 +132,7 @@ impl Report {
         let cib = history.last_state().ok_or_else(|| SourceError::NoConfiguration { path: path.to_owned() })?;
         let end = u64::try_from(past.1).unwrap_or(0);
         let mut snapshot = Snapshot::of(cib, None, None)?;
-        snapshot.risks.choices.extend(history.corosync_conf().as_deref().and_then(unsafe_votes));
+        history.corosync_conf().inspect(|conf| snapshot.risks.add_votes(conf));
         snapshot.taken = Some(UNIX_EPOCH + Duration::from_millis(end));
         Ok(Report { snapshot, history, past })
     }

@@ -16,7 +16,7 @@ use super::error::{Result, fail};
 use super::external_agent::ExternalAgent;
 use super::session::Session;
 use harness_client::clock::local_now;
-use harness_client::risks::with_votes;
+use harness_client::risks::with_live;
 use harness_client::{NodeClient, fencing_history};
 use harness_node::risks::Risks;
 use harness_shell::cib_tools::tool::{Arguments, Finished, STATUS_API, Surroundings};
@@ -214,7 +214,7 @@ fn show(args: &Arguments, cib: Document, live: Option<&NodeClient>, output: &mut
         output.report(None, &report);
     }
     if live.is_some() && what.nodes && output.form() == Form::Text {
-        warn(with_votes(Risks::of_model(&mut model, &doc, &options), live), args.value("node"), output);
+        warn(with_live(Risks::of_model(&mut model, &doc, &options), live), args.value("node"), output);
     }
     // `pcs` tries changes on a copy of the running cluster's CIB, and checks its status against the same schema.
     if live.is_some() || cluster_value(&doc, "dc-version").is_some_and(|release| release.ends_with("-metronome")) {
@@ -237,7 +237,7 @@ fn warn(mut risks: Risks, only: Option<&str>, output: &mut Output) {
     if !risks.choices.is_empty() {
         let settings: Vec<&str> = risks.choices.iter().map(|it| it.settings.as_str()).collect();
         let settings = settings.join(", ");
-        output.line(&format!("\nWARNING: a service can run twice with {settings}: see `crm configure verify`"));
+        output.line(&format!("\nWARNING: the guarantees do not hold with {settings}: see `crm configure verify`"));
     }
 }
 

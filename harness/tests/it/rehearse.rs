@@ -67,12 +67,13 @@ fn the_playground_passes() {
 
 #[test]
 #[ignore = "slow"]
-fn the_tutorial_passes_once_it_has_fencing() {
+fn the_tutorial_passes_only_with_its_fencing() {
     let page = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/first-cluster.md")).unwrap();
     let text: String = page.split_inclusive('\n').filter_map(|line| line.strip_prefix("n1# crm configure ")).collect();
-    let report = Rehearsal::new(&text).nodes(&["n1", "n2"]).run().unwrap();
-    assert!(report.summary().contains("1 error") && report.findings[0].cause.contains("stonith-enabled"), "{report}");
+    // These stand for the devices that `metronome setup --fencing` makes.
     let devices = "primitive fence-n1 stonith:fence_ipmilan params pcmk_host_list=n1 pcmk_delay_base=10s
 primitive fence-n2 stonith:fence_ipmilan params pcmk_host_list=n2";
-    Rehearsal::new(&text.replace("property stonith-enabled=false", devices)).nodes(&["n1", "n2"]).test();
+    Rehearsal::new(&format!("{text}{devices}")).nodes(&["n1", "n2"]).test();
+    let report = Rehearsal::new(&format!("{text}property stonith-enabled=false")).nodes(&["n1", "n2"]).run().unwrap();
+    assert!(report.summary().contains("1 error") && report.findings[0].cause.contains("stonith-enabled"), "{report}");
 }

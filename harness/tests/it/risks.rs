@@ -3,7 +3,7 @@
 use cib_core::xml::Document;
 use harness::sim::Simulation;
 use harness::sim::scenario::{AgentFault, Event};
-use harness_node::risks::{Risks, unsafe_votes};
+use harness_node::risks::Risks;
 use policy_core::Options;
 use policy_core::scheduler::choices::CHOICES;
 use std::process::Command;
@@ -88,7 +88,7 @@ fn each_choice_is_found_by_its_settings() {
         seen.extend(choices.iter().map(|it| it.choice.key));
     }
     let unseen: Vec<&str> = CHOICES.iter().map(|choice| choice.key).filter(|key| !seen.contains(key)).collect();
-    assert_eq!(unseen, ["unsafe-votes"]);
+    assert_eq!(unseen, ["unsafe-votes", "other-quorum", "beside-pacemaker"]);
 }
 
 #[test]
@@ -101,15 +101,22 @@ fn unsafe_votes_are_found_in_the_file_of_any_machine() {
                 "totem {{\nversion: 2\ncluster_name: web\n}}\nquorum {{\nprovider: corosync_votequorum\n{quorum}\n}}\n\
                  nodelist {{\n{list}}}\n"
             );
-            unsafe_votes(&text).map(|it| it.settings)
+            let mut risks = Risks::default();
+            risks.add_votes(&text);
+            risks.lines().reduce(|all, line| all + &line)
         };
         assert_eq!((found(2, "two_node: 1"), found(3, "")), (None, None), "{address}");
-        assert_eq!(found(3, "two_node: 1").as_deref(), Some("quorum.two_node (corosync.conf)"), "{address}");
-        assert_eq!(
-            found(4, "expected_votes: 3").as_deref(),
-            Some("quorum.expected_votes (corosync.conf)"),
-            "{address}"
-        );
+        let arbiter = |net: &str| format!("device {{\nmodel: net\nvotes: 1\nnet {{\nhost: q\n{net}\n}}\n}}");
+        assert_eq!(found(2, &arbiter("")), None, "{address}");
+        for (nodes, quorum, text) in [
+            (3, "two_node: 1", "quorum.two_node (corosync.conf): the cluster has more than two nodes"),
+            (4, "expected_votes: 3", "quorum.expected_votes (corosync.conf): "),
+            (3, &(arbiter("") + "\nexpected_votes: 3"), "quorum.expected_votes (corosync.conf): "),
+            (2, &arbiter("algorithm: lms"), "quorum.device.net.algorithm (corosync.conf): "),
+            (5, "last_man_standing: 1", "quorum.last_man_standing (corosync.conf): "),
+        ] {
+            assert!(found(nodes, quorum).unwrap().starts_with(text), "{address}: {quorum}");
+        }
     }
 }
 
@@ -206,9 +213,9 @@ fn the_tools_warn_and_succeed() {
         ("crm -o core.check_frequency=never configure verify", true, true),
         ("crm_verify -L -V", true, true),
         ("crm_verify -L", false, false),
-        ("crm status", true, false),
-        ("crm_mon -1", true, false),
-        ("crm_mon -1 --node=n1", false, false),
+        ("crm status", true, true),
+        ("crm_mon -1", true, true),
+        ("crm_mon -1 --node=n1", false, true),
         ("crm_mon --output-as=xml", false, false),
     ] {
         let mut command = Command::new(env!("CARGO_BIN_EXE_metronome"));

@@ -72,9 +72,25 @@ pub const IGNORED_QUORUM: Choice = Choice {
 /// Too few votes are expected. That is not in the CIB, but in `corosync.conf`.
 pub const UNSAFE_VOTES: Choice = Choice {
     key: "unsafe-votes",
-    in_manual: "`two_node` with more than two nodes",
+    in_manual: "Too low an `expected_votes`",
     consequence: "more nodes are listed than this allows for, so both sides of a split network can have quorum. Remove \
         the setting",
+    find: |_| None,
+};
+
+/// Quorum is decided in a way for which the guarantees are not shown. That is in `corosync.conf`, too.
+pub const OTHER_QUORUM: Choice = Choice {
+    key: "other-quorum",
+    in_manual: "Other quorum settings",
+    consequence: "the guarantees are not shown for this way to decide quorum. Use a majority, or an arbiter with ffsplit",
+    find: |_| None,
+};
+
+/// The nodes speak Pacemaker's protocol. Only a running node knows that.
+pub const BESIDE_PACEMAKER: Choice = Choice {
+    key: "beside-pacemaker",
+    in_manual: "Running beside Pacemaker",
+    consequence: "the cluster has only Pacemaker's guarantees. Move all nodes, and run `metronome upgrade confirm`",
     find: |_| None,
 };
 
@@ -146,6 +162,8 @@ pub const CHOICES: &[Choice] = &[
         find: |m| (!m.options.enable_startup_probes).then(|| "enable-startup-probes=false".to_owned()),
     },
     UNSAFE_VOTES,
+    OTHER_QUORUM,
+    BESIDE_PACEMAKER,
 ];
 
 /// The choices that a CIB makes. `m` must be [just read](Model::read), and is not fit for scheduling afterwards.

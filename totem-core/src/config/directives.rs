@@ -5,6 +5,7 @@ use std::fmt;
 use std::collections::BTreeSet;
 
 use super::{Cmap, Config, Parsed, Transport, Value};
+use crate::quorum::Roster;
 
 /// A remark about a key for the administrator. The key is stored nevertheless, as in Corosync.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -438,6 +439,12 @@ fn idle_in(config: &Config, key: &str) -> Option<&'static str> {
         }
         "quorum" if key.starts_with("quorum.device.") && config.quorum.device.is_none() => {
             Some("device {} names no model")
+        }
+        "quorum"
+            if key == "quorum.two_node"
+                && Roster::of(config).map_or(config.quorum.expected_votes, |it| it.nodes) > 2 =>
+        {
+            Some("the cluster has more than two nodes. Remove it")
         }
         "quorum" if key == "quorum.votes" && !config.implicit_nodes => Some("the node list's quorum_votes is used"),
         "logging" if matches!(key, "logging.to_logfile" | "logging.to_file") && !has_logfile() => {

@@ -19,6 +19,7 @@ mod cmap;
 mod codes;
 mod device;
 mod directives;
+mod encryption;
 mod error;
 mod grammar;
 mod host;

@@ -49,9 +49,9 @@ impl Config {
         let all_votes = votes.saturating_add(device_votes);
         // Nodes that have lowered their expected votes at different times can then form two quorums.
         let shrinks_to_minority = nodes > if quorum.auto_tie_breaker { 2 } else { 3 };
-        if quorum.two_node && !quorum.auto_tie_breaker {
+        if quorum.two_node && !quorum.auto_tie_breaker && nodes <= 2 {
             unbounded("two_node", "add an arbiter")
-        } else if !self.implicit_nodes && quorum.expected_votes > 0 && quorum.expected_votes / 2 < votes / 2 {
+        } else if !self.implicit_nodes && quorum.expected_votes > 0 && quorum.expected_votes / 2 < all_votes / 2 {
             unbounded("expected_votes below the votes of the listed nodes", "remove expected_votes")
         } else if quorum.last_man_standing && (shrinks_to_minority || self.implicit_nodes) {
             unbounded("last_man_standing", "remove last_man_standing")

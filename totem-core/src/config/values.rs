@@ -66,18 +66,15 @@ impl Parsed {
         remarks
     }
 
-    /// Settings of a smaller cluster that were left in the file when it grew.
+    /// The `expected_votes` of a smaller cluster, which was left in the file when it grew.
     pub(super) fn unsafe_votes(&self, config: &Config) -> Option<Remark> {
         let quorum = &config.quorum;
-        let Roster { nodes, votes, .. } = Roster::of(config).filter(|_| quorum.provider.is_some())?;
-        let (key, why) = if quorum.two_node && !quorum.auto_tie_breaker && nodes > 2 {
-            ("quorum.two_node", format!("{nodes} nodes are listed. Remove two_node"))
-        } else if quorum.expected_votes > 0 && quorum.expected_votes / 2 < votes / 2 {
-            ("quorum.expected_votes", format!("the listed nodes have {votes} votes. Remove expected_votes"))
-        } else {
-            return None;
-        };
-        Some(Remark::Unsafe { key: key.to_owned(), line: self.lines.get(key).copied().unwrap_or(0), why })
+        let roster = Roster::of(config).filter(|_| quorum.provider.is_some())?;
+        let votes = roster.votes.saturating_add(quorum.device.as_ref().and_then(|it| it.votes).unwrap_or(0));
+        let (key, why) = ("quorum.expected_votes", format!("there are {votes} votes. Remove expected_votes"));
+        let line = self.lines.get(key).copied().unwrap_or(0);
+        let is_too_low = quorum.expected_votes > 0 && quorum.expected_votes / 2 < votes / 2;
+        is_too_low.then(|| Remark::Unsafe { key: key.to_owned(), line, why })
     }
 
     /// A new ring that stops waiting for the arbiter before that has given up on a lost node [QG-4.11].
@@ -135,7 +132,7 @@ mod tests {
             (remarks(2, "", "device {\nvotes: 1\n}", ""), "no model"),
             (remarks(2, "", "", "to_logfile: yes"), "no logfile"),
             (remarks(2, "", "", "logger_subsys {\nsubsys: QURUM\ndebug: on\nto_syslog: no\n}"), "QURUM"),
-            (remarks(3, "", "two_node: 1", ""), "DANGER: with quorum.two_node"),
+            (remarks(3, "", "two_node: 1", ""), "quorum.two_node has no effect"),
             (remarks(4, "", "expected_votes: 3", ""), "DANGER: with quorum.expected_votes"),
         ] {
             assert!(told.len() == 1 && told[0].contains(word), "{word}: {told:?}");

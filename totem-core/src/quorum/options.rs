@@ -238,6 +238,8 @@ impl Options {
         if draft.two_node && device.is_some() {
             refuse(Refusal::TwoNodeWithDevice, &mut draft)?;
         }
+        // With more nodes, both sides of a partition would have quorum.
+        draft.two_node &= roster.map_or(draft.expected, |roster| roster.nodes) <= 2;
         draft.wait_for_all = section.wait_for_all.unwrap_or(draft.two_node);
         if draft.two_node && draft.tie_breaker.is_on() {
             critical(log, "two_node and auto_tie_breaker are both specified but are not compatible.");
@@ -251,13 +253,11 @@ impl Options {
             check_device(section, roster, &mut draft, refuse)?;
         }
         let expected_votes_tracking = section.expected_votes_tracking || section.allow_downscale;
-        // The stored number overrides the key, even if it is 0. But without a node list there is only the key.
-        if expected_votes_tracking && (tracked != 0 || roster.is_some()) {
-            draft.expected = tracked;
-        }
-        let expected_votes = match (draft.expected, roster) {
-            (0, Some(_)) => draft.roster_votes,
-            (expected, _) => expected,
+        let expected_votes = match (draft.expected, expected_votes_tracking) {
+            // The stored number may be from before nodes were added.
+            (key, true) => tracked.max(key).max(draft.roster_votes),
+            (0, false) => draft.roster_votes,
+            (key, false) => key,
         };
         Ok(Options {
             votes: roster.map_or(section.votes, |r| r.own_votes),
@@ -356,6 +356,13 @@ fn check_device(
         let votes = draft.roster_votes.saturating_sub(1);
         draft.device_votes = Some(votes);
         draft.roster_votes = draft.roster_votes.saturating_add(votes);
+    } else if let Some(votes) = draft.device_votes {
+        // Corosync expects these votes only once it has seen all nodes. Until then, one of three nodes with the
+        // device's vote has quorum, and so have the other two.
+        let all = draft.roster_votes.saturating_add(votes);
+        if roster.is_some() && all / 2 > draft.roster_votes / 2 {
+            draft.roster_votes = all;
+        }
     }
     Ok(())
 }
@@ -414,6 +421,19 @@ mod tests {
 
         assert!(start("allow_downscale: 1", 3).0.unwrap().expected_votes_tracking);
         assert_eq!(start("expected_votes: 5", 0).0.unwrap().expected_votes, 5);
+    }
+
+    #[test]
+    fn no_setting_of_another_size_of_cluster_gives_a_minority_quorum() {
+        for (keys, nodes) in [("two_node: 1", 3), ("two_node: 1; expected_votes: 3", 0)] {
+            let options = start(keys, nodes).0.unwrap();
+            assert!(!options.two_node && !options.wait_for_all, "{keys}");
+        }
+        assert_eq!(start("device model: net; votes: 1 end", 3).0.unwrap().expected_votes, 4);
+        let tracking = QuorumSection { expected_votes_tracking: true, ..QuorumSection::default() };
+        let five = Some(Roster { own_votes: 1, nodes: 5, votes: 5 });
+        let expected = |tracked| Options::at_start(&tracking, five, tracked, &mut Vec::new()).unwrap().expected_votes;
+        assert_eq!([0, 3, 7].map(expected), [5, 5, 7]);
     }
 
     #[test]

@@ -89,11 +89,11 @@ impl ArbiterServer {
         })
     }
 
-    /// Offers TLS to nodes that connect from now on. Certificates that are renewed later are taken without a restart.
+    /// Requires TLS of nodes that connect from now on. Certificates that are renewed later are taken without a restart.
     ///
     /// # Errors
     /// The certificates are missing or cannot be used; then nothing changes.
-    pub fn offer_tls(&mut self, tls: &ArbiterTls) -> io::Result<()> {
+    pub fn require_tls(&mut self, tls: &ArbiterTls) -> io::Result<()> {
         self.acceptor = Some(TlsAcceptor::read(tls)?);
         Ok(())
     }

@@ -13,7 +13,7 @@ mod tls_session;
 
 pub use arbiter::{ArbiterServer, ArbiterServerOptions};
 #[doc(hidden)]
-pub use tls::try_arbiter;
+pub use tls::{check_certificates, try_arbiter};
 pub use tls_session::ArbiterTls;
 
 use std::io::{self, Read, Write};

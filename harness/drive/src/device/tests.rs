@@ -70,7 +70,7 @@ impl Running {
     fn with(tls: Option<ArbiterTls>) -> Running {
         let options = ArbiterServerOptions { listen: vec!["127.0.0.1:0".parse().unwrap()], max_clients: 0 };
         let mut server = ArbiterServer::open(&options).unwrap();
-        tls.iter().for_each(|tls| server.offer_tls(tls).unwrap());
+        tls.iter().for_each(|tls| server.require_tls(tls).unwrap());
         let address = server.addresses()[0];
         let stop = Arc::new(AtomicBool::new(false));
         let seen = stop.clone();
@@ -91,8 +91,7 @@ const LONG: Duration = Duration::from_secs(60);
 #[test]
 fn an_arbiter_votes_for_a_node_that_is_alone() {
     let arbiter = Running::start();
-    let net =
-        format!("model: net\nnet {{\nhost: 127.0.0.1\nport: {}\nalgorithm: ffsplit\n}}\n", arbiter.address.port());
+    let net = format!("model: net\nnet {{\nhost: 127.0.0.1\nport: {}\ntls: off\n}}\n", arbiter.address.port());
     let (quorate, log) = runs_alone(&config(&net), LONG, |quorate, _| quorate);
     assert!(quorate, "{log:?}");
     // With checks that pass, too.
@@ -129,18 +128,18 @@ fn a_ping_target_votes_for_a_node_that_reaches_it() {
 }
 
 /// An arbiter with an authority of its own, whose directory has the certificate of the cluster `c`, too.
-fn with_tls(required: bool) -> (Running, Authority, tempfile::TempDir) {
+fn with_tls() -> (Running, Authority, tempfile::TempDir) {
     let folder = tempfile::tempdir().unwrap();
     let authority = Authority::open(folder.path()).unwrap();
     authority.renew_arbiter(10).unwrap();
     save(&folder.path().join(NODE), authority.for_cluster("c", 100).unwrap().as_bytes(), 0o400).unwrap();
-    let tls = ArbiterTls { folder: folder.path().to_owned(), required, client_certificates: true };
+    let tls = ArbiterTls { folder: folder.path().to_owned(), client_certificates: true };
     (Running::with(Some(tls)), authority, folder)
 }
 
 #[test]
 fn an_arbiter_admits_the_cluster_that_its_authority_has_named() {
-    let ((arbiter, authority, own), (_, _, foreign)) = (with_tls(true), with_tls(true));
+    let ((arbiter, authority, own), (_, _, foreign)) = (with_tls(), with_tls());
     let visit = |cluster, folder| try_arbiter(std::net::TcpStream::connect(arbiter.address).unwrap(), cluster, folder);
     let ending = || certificates::warnings(&visit("c", own.path()).unwrap()).count();
     assert_eq!(ending(), 1);
@@ -153,12 +152,10 @@ fn an_arbiter_admits_the_cluster_that_its_authority_has_named() {
 }
 
 #[test]
-fn a_node_without_tls_gets_a_vote_unless_it_is_required() {
-    for required in [false, true] {
-        let (arbiter, _, _folder) = with_tls(required);
-        let net = format!("model: net\nnet {{\nhost: 127.0.0.1\nport: {}\ntls: off\n}}\n", arbiter.address.port());
-        let told = |log: &[String]| log.iter().any(|line| line.contains("demands TLS"));
-        let (quorate, log) = runs_alone(&config(&net), LONG, |quorate, log| quorate || told(log));
-        assert_eq!((quorate, told(&log)), (!required, required), "{log:?}");
-    }
+fn a_node_without_tls_gets_no_vote_from_an_arbiter_with_it() {
+    let (arbiter, _, _folder) = with_tls();
+    let net = format!("model: net\nnet {{\nhost: 127.0.0.1\nport: {}\ntls: off\n}}\n", arbiter.address.port());
+    let told = |log: &[String]| log.iter().any(|line| line.contains("demands TLS"));
+    let (quorate, log) = runs_alone(&config(&net), LONG, |quorate, log| quorate || told(log));
+    assert_eq!((quorate, told(&log)), (false, true), "{log:?}");
 }

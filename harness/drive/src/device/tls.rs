@@ -27,8 +27,6 @@ use totem_core::quorum::arbiter::{Framing, Kind, Message};
 pub(super) enum TlsMode {
     /// No encryption.
     Off,
-    /// Encrypted if the arbiter can do that and the certificates are there.
-    On,
     /// Encrypted, or not at all.
     Required,
 }
@@ -37,10 +35,28 @@ impl TlsMode {
     pub(super) fn of(config: &Config) -> TlsMode {
         match config.map.get_str("quorum.device.net.tls") {
             Some(text) if parse_device_switch(text) == Some(false) => TlsMode::Off,
-            Some(text) if text.eq_ignore_ascii_case("required") => TlsMode::Required,
-            _ => TlsMode::On,
+            _ => TlsMode::Required,
         }
     }
+}
+
+const WITHOUT_TLS: &str = "`metronome setup --renew --arbiter` sets TLS up. To vote in plain text, set `tls: off` in \
+    quorum.device.net, and start the arbiter with `-s off`";
+
+fn without_certificates(error: io::Error) -> io::Error {
+    io::Error::other(format!("TLS to the arbiter needs certificates, but {error}. {WITHOUT_TLS}"))
+}
+
+/// Checks that this machine has the certificates for the arbiter of a configuration, if it needs any.
+///
+/// # Errors
+/// Why it would get no vote.
+pub fn check_certificates(config: &Config) -> io::Result<()> {
+    let has_arbiter = config.quorum.device.as_ref().is_some_and(|device| device.model == "net");
+    if has_arbiter && TlsMode::of(config) == TlsMode::Required {
+        certificates(Path::new(certificates::OF_NODE)).map_err(without_certificates)?;
+    }
+    Ok(())
 }
 
 /// A connection to an arbiter.
@@ -100,31 +116,17 @@ pub(super) struct Opened {
 /// Agrees on TLS with an arbiter. The socket must have time limits, because this waits for answers.
 ///
 /// # Errors
-/// The arbiter does not answer, one side requires TLS and the other cannot or may not use it, or the arbiter's
-/// certificate is not valid.
+/// The arbiter does not answer, one side cannot use TLS, or the arbiter's certificate is not valid.
 pub(super) fn open(mut socket: TcpStream, cluster: &str, mode: TlsMode, directory: &Path) -> io::Result<Opened> {
     if mode == TlsMode::Off {
         return Ok(Opened { line: Stream::Clear(socket), greeting: None, certificates: Vec::new() });
     }
     let preinit = Message { cluster: Some(cluster.to_owned()), ..Message::numbered(Kind::Preinit, 1) };
     socket.write_all(&preinit.encode())?;
-    let offer = receive(&mut socket)?.tls.unwrap_or(0);
-    let clear = |socket, said: u8| {
-        let reply = Message { tls: Some(said), certificate: Some(0), ..Message::numbered(Kind::PreinitReply, 1) };
-        Ok(Opened { line: Stream::Clear(socket), greeting: Some(reply.encode()), certificates: Vec::new() })
-    };
-    if offer == 0 {
-        return match mode {
-            TlsMode::Required => Err(io::Error::other("it offers no TLS, and quorum.device.net.tls is required")),
-            _ => clear(socket, 0),
-        };
+    if receive(&mut socket)?.tls.unwrap_or(0) == 0 {
+        return Err(io::Error::other(format!("it offers no TLS. {WITHOUT_TLS}")));
     }
-    let (config, mut certificates) = match certificates(directory) {
-        Ok(read) => read,
-        // The arbiter does not require it, and without certificates the administrator has not set it up.
-        Err(_) if mode == TlsMode::On && offer == 1 => return clear(socket, 0),
-        Err(error) => return Err(io::Error::other(format!("it requires TLS, but {error}"))),
-    };
+    let (config, mut certificates) = certificates(directory).map_err(without_certificates)?;
     socket.write_all(&Message::numbered(Kind::StartTls, 2).encode())?;
     let name = ServerName::IpAddress(socket.peer_addr()?.ip().into());
     let mut connection = ClientConnection::new(Arc::new(config), name).map_err(io::Error::other)?;
@@ -308,28 +310,34 @@ mod tests {
     #[test]
     fn traffic_to_a_certified_arbiter_is_encrypted() {
         let directory = directory(true);
-        for (offer, mode) in [(1, TlsMode::On), (2, TlsMode::On), (1, TlsMode::Required)] {
-            let mut opened = open(arbiter(offer, SERVER), "c", mode, directory.path()).unwrap();
+        for offer in [1, 2] {
+            let mut opened = open(arbiter(offer, SERVER), "c", TlsMode::Required, directory.path()).unwrap();
             assert!(matches!(opened.line, Stream::Encrypted(_)) && opened.greeting.is_some());
             opened.line.write_all(b"hello").unwrap();
             let mut echo = [0; 5];
             opened.line.read_exact(&mut echo).unwrap();
             assert_eq!(&echo, b"hello");
         }
-        let impostor = open(arbiter(2, NODE), "c", TlsMode::On, directory.path());
+        let impostor = open(arbiter(2, NODE), "c", TlsMode::Required, directory.path());
         assert!(impostor.is_err(), "a node of the cluster is no arbiter");
     }
 
     #[test]
-    fn required_tls_never_falls_back_to_plaintext() {
+    fn tls_never_falls_back_to_plaintext() {
         let (full, empty) = (directory(true), tempfile::tempdir().unwrap());
         let error = |offer, mode, directory: &tempfile::TempDir| {
             open(arbiter(offer, SERVER), "c", mode, directory.path()).err().map(|error| error.to_string())
         };
         assert!(error(0, TlsMode::Required, &full).unwrap().contains("offers no TLS"));
         assert!(error(1, TlsMode::Required, &empty).unwrap().contains(AUTHORITY));
-        assert!(error(2, TlsMode::On, &empty).unwrap().contains(AUTHORITY));
-        assert_eq!(error(1, TlsMode::On, &empty), None, "it goes on in clear");
-        assert_eq!(error(0, TlsMode::On, &full), None);
+        assert!(error(2, TlsMode::Required, &empty).unwrap().contains(AUTHORITY));
+        for tls in ["", "tls: on", "tls: required"] {
+            let text = format!(
+                "totem {{\nversion: 2\ncluster_name: c\n}}\nquorum {{\ndevice {{\nnet {{\n{tls}\n}}\n}}\n}}\n\
+                 nodelist {{\nnode {{\nnodeid: 1\nring0_addr: 127.0.0.1\nname: a\n}}\n}}\n"
+            );
+            let config = Config::read(&text, Default::default(), &totem_core::config::Host::new("a", [])).unwrap();
+            assert_eq!(TlsMode::of(&config), TlsMode::Required, "{tls}");
+        }
     }
 }

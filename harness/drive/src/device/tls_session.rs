@@ -12,21 +12,22 @@ use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::{ServerConfig, ServerConnection};
 use totem_core::quorum::arbiter::{ArbiterError, Framing, Kind, Message};
 
-/// How an arbiter uses TLS. The defaults are those of Corosync's.
+/// The value by which a greeting says that TLS is required.
+const REQUIRED: u8 = 2;
+
+/// How an arbiter uses TLS. It refuses nodes that do not.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ArbiterTls {
     /// The directory with `qnetd-cacert.crt` and `server.pem`, or with the `nssdb` of `corosync-qnetd-certutil`.
     pub folder: PathBuf,
-    /// Whether nodes that do not start TLS are refused.
-    pub required: bool,
-    /// Whether nodes that start it must show a certificate with the name of their cluster.
+    /// Whether nodes must show a certificate with the name of their cluster.
     pub client_certificates: bool,
 }
 
 impl Default for ArbiterTls {
     fn default() -> ArbiterTls {
-        ArbiterTls { folder: OF_ARBITER.into(), required: false, client_certificates: true }
+        ArbiterTls { folder: OF_ARBITER.into(), client_certificates: true }
     }
 }
 
@@ -152,7 +153,7 @@ impl TlsSession {
             }
             // It would name a cluster that the certificate does not.
             (Kind::Preinit, Some(_), _) => ArbiterError::UnexpectedMessage,
-            (_, None, _) if self.options.required => ArbiterError::TlsRequired,
+            (_, None, _) => ArbiterError::TlsRequired,
             (_, Some(tls), Some(cluster)) if self.options.client_certificates => {
                 return check_name(tls, cluster).map(|()| true);
             }
@@ -166,7 +167,7 @@ impl TlsSession {
         self.send(&refusal.encode(), unsent).err().unwrap_or_else(|| io::Error::other(error))
     }
 
-    /// Takes a message of the arbiter. Its answer to a greeting gets the offer of TLS.
+    /// Takes a message of the arbiter. Its answer to a greeting gets the demand for TLS.
     pub(super) fn send(&mut self, message: &[u8], unsent: &mut Vec<u8>) -> io::Result<()> {
         if let Some(tls) = &mut self.tls {
             tls.writer().write_all(message)?;
@@ -176,7 +177,7 @@ impl TlsSession {
         framing.push(message);
         match framing.next_message() {
             Ok(Some(reply)) if reply.kind == Kind::PreinitReply => {
-                let tls = Some(1 + u8::from(self.options.required));
+                let tls = Some(REQUIRED);
                 unsent.extend(
                     Message { tls, certificate: Some(self.options.client_certificates.into()), ..reply }.encode(),
                 );

@@ -45,6 +45,13 @@ pub(crate) fn guard(config: &Config, key: Vec<u8>) -> Result<Guard, RingError> {
     guard.map_err(|e| RingError::Config(format!("{e} from {}.", totem.keyfile)))
 }
 
+/// Whether every user of the machine can read or change a file.
+pub fn is_exposed(path: &Path) -> bool {
+    let allows = |path: &Path, bits: u32| fs::metadata(path).is_ok_and(|it| it.permissions().mode() & bits != 0);
+    fs::canonicalize(path)
+        .is_ok_and(|path| allows(&path, 0o006) && path.ancestors().skip(1).all(|it| allows(it, 0o001)))
+}
+
 /// A warning for the administrator if every user of the machine can read or change the key file. Whoever has the key
 /// can join the cluster.
 pub fn exposure(path: &Path) -> Option<String> {

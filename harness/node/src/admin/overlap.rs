@@ -47,7 +47,7 @@ impl Voting {
         let mut threshold = match (options.two_node, options.tie_breaker.is_on()) {
             (true, _) => 1,
             (false, true) => expected.div_ceil(2),
-            // Explicit votes of a device are not in `expected`, but a partition adds them to its own [QG-2.4].
+            // Explicit votes of a device may not be in `expected`, but a partition adds them to its own [QG-2.4].
             (false, false) => (expected / 2).max(device) + 1,
         };
         if options.device.is_some() {
@@ -165,7 +165,8 @@ mod tests {
             ((4, "auto_tie_breaker: 1\nexpected_votes: 5"), (5, tie), safe),
             ((5, ""), (5, "expected_votes: 3"), never),
             ((3, ""), (3, a), never),
-            ((3, ""), (3, one_vote), never),
+            ((3, ""), (3, one_vote), safe),
+            ((3, ""), (3, &*format!("expected_votes: 3\n{one_vote}")), never),
             ((3, ""), (3, step), safe),
             ((3, step), (3, a), safe),
             ((3, a), (3, b), never),

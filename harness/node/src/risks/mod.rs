@@ -6,7 +6,6 @@ pub(crate) mod unfenceable;
 mod votes;
 
 pub use faults::Fault;
-pub use votes::unsafe_votes;
 
 use cib_core::xml::Document;
 use policy_core::scheduler::choices::{self, Chosen};

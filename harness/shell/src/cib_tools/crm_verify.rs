@@ -135,7 +135,7 @@ fn verify(args: &Arguments, around: &Surroundings, output: &mut Output) -> Resul
         let source = Source::of(around, args.value("socket"));
         let mut risks = source.node().map(|live| harness_client::risks::of(&doc, Some(live))).unwrap_or_default();
         // The others do not change the verdict.
-        risks.faults.clear();
+        risks.faults.retain(|it| !faults.contains(it));
         risks.lines().for_each(|line| output.complain(&format!("warning: {line}")));
     }
     let end = match verdict {

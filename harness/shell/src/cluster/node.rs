@@ -11,6 +11,7 @@ use agents::process::{Places, descriptors};
 use clap::{Parser, ValueEnum};
 use harness_drive::control::{DEFAULT_SOCKET, socket_path};
 use harness_drive::desk::Desk;
+use harness_drive::device::check_certificates;
 use harness_drive::keys;
 use harness_drive::node::{
     Adapters, Beside, Clock, Disk, DiskError, DriveError, Inputs, Journal, Listener, OnReset, Rollback, Shelf,
@@ -250,6 +251,7 @@ fn check(arguments: &Arguments) -> Result<(), Problem> {
     arguments.settings().remote_port()?;
     keys::protection(&conf.config)?;
     check_addresses(&conf.config)?;
+    check_certificates(&conf.config)?;
     let file = cib_folder(arguments).map(|folder| folder.join("cib.xml"));
     if let Some(file) = &file
         && let Some(error) = std::fs::File::open(file).err().filter(|it| it.kind() != io::ErrorKind::NotFound)
@@ -381,6 +383,7 @@ fn open_log(arguments: &Arguments, conf: &conf::Conf) -> Logger {
     let (mut logger, problem) = Logger::open(&conf.config, Terminal::Node, arguments.verbose);
     conf.remarks.iter().chain(&problem).chain(&arguments.settings().unused()).for_each(|remark| logger.warn(remark));
     let exposed = [keys::ring_exposure(&conf.config), keys::exposure(&arguments.remote_key())];
+    check_certificates(&conf.config).unwrap_or_else(|error| logger.warn(&format!("this node gets no vote: {error}")));
     exposed.iter().flatten().for_each(|warning| logger.warn(warning));
     logger
 }

@@ -1,13 +1,14 @@
 //! Creates a playground: chooses its addresses, and writes its configurations and agents.
 
+use crate::setup::files::new_key;
 use cib_core::quoting::shell_path;
 use harness_client::playground::Folder;
 use serde::{Deserialize, Serialize};
 use std::fs::{self, Permissions};
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::os::unix::fs::PermissionsExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// The maximum length of a socket's path: unix(7).
 const LONGEST_SOCKET: usize = 107;
@@ -79,16 +80,17 @@ impl Plan {
         (Ipv4Addr::LOCALHOST, self.database_port).into()
     }
 
-    fn corosync_conf(&self, from: usize) -> String {
+    fn corosync_conf(&self, from: usize, key: &Path) -> String {
         let node = |(to, name): (usize, &&str)| {
             let (address, id) = (self.address(from, to), to + 1);
             format!("    node {{\n        ring0_addr: {address}\n        name: {name}\n        nodeid: {id}\n    }}\n")
         };
         let nodes: String = MACHINES.iter().enumerate().map(node).collect();
-        let port = self.ring_port;
+        let (port, key) = (self.ring_port, key.display());
         format!(
             "totem {{\n    version: 2\n    cluster_name: playground\n    transport: knet\n    address_translation: \
-             yes\n    interface {{\n        linknumber: 0\n        mcastport: {port}\n    }}\n\
+             yes\n    crypto_model: metronome\n    keyfile: {key}\n    \
+             interface {{\n        linknumber: 0\n        mcastport: {port}\n    }}\n\
              }}\n\nnodelist {{\n{nodes}}}\n\n\
              quorum {{\n    provider: corosync_votequorum\n\
              }}\n\nlogging {{\n    to_stderr: yes\n    to_syslog: no\n    to_logfile: no\n\
@@ -116,6 +118,8 @@ pub(super) fn populate(place: &Folder) -> io::Result<()> {
     let plan = Plan::find()?;
     fs::write(place.path().join("plan"), serde_json::to_vec(&plan)?)?;
     fs::create_dir(place.path().join("disk"))?;
+    let (key, secret) = (place.path().join("authkey"), new_key().map_err(io::Error::other)?);
+    harness_tool::file::write_private(&key, |file| file.write_all(&secret))?;
     let program = harness_tool::program::path()?;
     let script = |path: PathBuf, text: &str| {
         let text = text.replace("@PROGRAM@", &shell_path(&program)).replace("@PLACE@", &shell_path(place.path()));
@@ -127,7 +131,7 @@ pub(super) fn populate(place: &Folder) -> io::Result<()> {
         let agents = place.machine(name).join("ocf/resource.d/playground");
         fs::create_dir_all(&agents)?;
         script(agents.join("service"), &SERVICE.replace("@MACHINE@", name))?;
-        fs::write(place.machine(name).join("corosync.conf"), plan.corosync_conf(machine))?;
+        fs::write(place.machine(name).join("corosync.conf"), plan.corosync_conf(machine, &key))?;
     }
     Ok(())
 }
@@ -135,7 +139,6 @@ pub(super) fn populate(place: &Folder) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::path::Path;
     use totem_core::config::{Config, Host, Mode};
 
     #[test]
@@ -145,8 +148,10 @@ mod tests {
         assert_eq!(addresses[5], "127.70.1.23:5405".parse().unwrap());
         addresses.dedup();
         assert_eq!(addresses.len(), 9);
-        let config = Config::read(&plan.corosync_conf(1), Mode::Strict, &Host::new("n2", [])).unwrap();
+        let config =
+            Config::read(&plan.corosync_conf(1, Path::new("/key")), Mode::default(), &Host::new("n2", [])).unwrap();
         assert_eq!((config.local_node().id, config.nodes.len()), (2, 3));
+        assert!(config.totem.is_protected());
         assert_eq!(config.links[0].bind.to_string(), "127.70.1.22");
     }
 

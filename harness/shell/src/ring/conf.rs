@@ -3,6 +3,7 @@
 
 use crate::startup::Cause;
 use crate::texts::error_text;
+use harness_drive::keys;
 use harness_drive::names::{resolve, with_accounts};
 use harness_drive::node::{ConfFile, Reader, Rereading};
 use harness_drive::transport::{self, host, host_called};
@@ -25,6 +26,17 @@ enum CheckError {
     UnknownProvider { other: String },
     #[error("nodes {other} and {node} have the same ring{link}_addr, {address}")]
     DuplicateAddress { other: u32, node: u32, link: u8, address: std::net::IpAddr },
+    #[error(
+        "nothing is encrypted, so passwords would cross the network in plain text, and any sender would be a member. \
+        To encrypt, give all nodes one key from `corosync-keygen`, and `secauth: on` in totem {{}}. To run without \
+        encryption, add `crypto_cipher: none` there"
+    )]
+    Unencrypted,
+    #[error(
+        "all users of this machine can read totem.key. Run `chmod o-rw {0}`, and make a new key if others may have \
+        read it"
+    )]
+    ExposedKey(String),
 }
 
 /// A file that cannot be used.
@@ -78,6 +90,7 @@ fn check(path: &Path, parsed: Parsed, bytes: Vec<u8>, host: &Host) -> Result<Con
     let votes = check_votes(&config).map_err(|error| wrong(error.to_string()))?;
     DeviceSettings::read(&config).map_err(|error| refused(path, error.into()))?;
     check_addresses(&config).map_err(|error| wrong(error.to_string()))?;
+    check_secrecy(path, &config).map_err(|error| wrong(error.to_string()))?;
     let found = parsed.remarks_in(&config);
     let placed = |remark: &Remark| format!("{}, {remark}", path.display());
     let risks = found.iter().filter(|remark| matches!(remark, Remark::Unsafe { .. })).map(placed).collect();
@@ -100,6 +113,17 @@ fn check_votes(config: &Config) -> Result<Option<String>, CheckError> {
         }
     }?;
     Ok(log.into_iter().map(|line| line.text).reduce(|all, line| format!("{all} {line}")))
+}
+
+/// Refuses a ring that others can read or join, unless the file at `path` asks for that.
+fn check_secrecy(path: &Path, config: &Config) -> Result<(), CheckError> {
+    if config.is_unencrypted_by_default() {
+        Err(CheckError::Unencrypted)
+    } else if config.totem.is_protected() && config.totem.key.is_some() && keys::is_exposed(path) {
+        Err(CheckError::ExposedKey(cib_core::quoting::shell_path(path).to_string()))
+    } else {
+        Ok(())
+    }
 }
 
 /// Refuses two nodes at one address, as after a section was copied and only half changed.
@@ -341,6 +365,27 @@ mod tests {
         ] {
             let refused = read(&folder(&text).1, Some("me")).unwrap_err();
             assert!(refused.text.contains(word) && refused.status == 8, "{word}: {refused}");
+        }
+    }
+
+    #[test]
+    fn a_ring_that_others_could_join_is_refused_with_the_remedy() {
+        use std::os::unix::fs::PermissionsExt;
+        let open = TEXT.replace("transport: udpu\n", "").replace("127.0.0.1", "192.0.2.1");
+        assert!(read(&folder(&open).1, Some("me")).unwrap_err().text.contains("`crypto_cipher: none`"));
+        assert!(read(&folder(&open.replace("version: 2", "version: 2\ncrypto_cipher: none")).1, Some("me")).is_ok());
+        let (folder, path) = folder(&open.replace("version: 2", "version: 2\nsecauth: on\nkey: secret"));
+        for (outer, inner, is_refused) in [(0o755, 0o644, true), (0o755, 0o640, false), (0o750, 0o644, false)] {
+            std::fs::set_permissions(folder.path(), PermissionsExt::from_mode(outer)).unwrap();
+            std::fs::set_permissions(&path, PermissionsExt::from_mode(inner)).unwrap();
+            let refusal = read(&path, Some("me")).err().filter(|it| it.text.contains("chmod o-rw"));
+            // The directory for temporary files may be private itself.
+            let is_public = |it: &Path| it.metadata().unwrap().permissions().mode() & 1 != 0;
+            assert_eq!(
+                refusal.is_some(),
+                is_refused && folder.path().ancestors().all(is_public),
+                "{outer:o} {inner:o}"
+            );
         }
     }
 

@@ -41,7 +41,7 @@ pub const OPTIONS: getopt::Tool = getopt::Tool {
         valued('m', "", "N", "how many nodes may be connected; 0: any number"),
         flag('f', "", ""),
         flag('d', "", ""),
-        valued('s', "", "on|off|req", "TLS: offered if there are certificates (on), or required"),
+        valued('s', "", "on|off|req", "whether nodes must use TLS (on); req is the same as on"),
         valued('c', "", "on|off", "whether nodes must show their cluster's certificate in TLS (on)"),
         valued('S', "", "nss_db_dir=DIR", "the directory of the certificates (/etc/corosync/qnetd)"),
         flag('v', "", "show the version and features"),
@@ -69,7 +69,7 @@ fn read(args: &[String]) -> Result<Invocation, UsageError> {
     let words =
         getopt::words(&OPTIONS, args).map_err(|message| UsageError::Syntax { message, usage: OPTIONS.usage() })?;
     let (mut v4, mut v6, mut host, mut port, mut max_clients) = (true, true, None, 5403u16, 0);
-    let (mut offered, mut tls) = (true, ArbiterTls::default());
+    let (mut uses_tls, mut tls) = (true, ArbiterTls::default());
     for word in words {
         match word {
             Word::Option('4') => v6 = false,
@@ -81,8 +81,8 @@ fn read(args: &[String]) -> Result<Invocation, UsageError> {
                 port = text.parse().ok().filter(|p| *p != 0).ok_or(UsageError::Port)?;
             }
             Word::Valued('s', text) => match text.to_ascii_lowercase().as_str() {
-                mode @ ("on" | "off") => (offered, tls.required) = (mode == "on", false),
-                "req" | "required" => (offered, tls.required) = (true, true),
+                "off" => uses_tls = false,
+                "on" | "req" | "required" => uses_tls = true,
                 _ => return Err(UsageError::Tls),
             },
             Word::Valued('c', text) => {
@@ -114,7 +114,7 @@ fn read(args: &[String]) -> Result<Invocation, UsageError> {
             [(v6, six), (v4, four)].into_iter().filter_map(|(on, address)| on.then_some(address)).collect()
         }
     };
-    Ok(Invocation::Serve(ArbiterServerOptions { listen, max_clients }, offered.then_some(tls)))
+    Ok(Invocation::Serve(ArbiterServerOptions { listen, max_clients }, uses_tls.then_some(tls)))
 }
 
 /// `corosync-qnetd`: run an arbiter for quorum devices.
@@ -136,13 +136,12 @@ pub fn corosync_qnetd(args: &[String]) -> ExitCode {
     };
     let run = |server: &mut ArbiterServer| {
         if let Some(tls) = &tls
-            && let Err(error) = server.offer_tls(tls)
+            && let Err(error) = server.require_tls(tls)
         {
-            let why = format!("no TLS: {error}. `metronome certificates` creates the certificates");
-            if tls.required {
-                return Err(std::io::Error::other(why));
-            }
-            eprintln!("{TOOL}: {why}");
+            return Err(std::io::Error::other(format!(
+                "no TLS: {error}. `metronome certificates` creates the certificates. To vote in plain text, use `-s \
+                off`, and `tls: off` on the nodes"
+            )));
         }
         for address in server.addresses() {
             println!("listening on {address}");
@@ -174,7 +173,10 @@ mod tests {
         let Ok(Invocation::Serve(options, Some(tls))) = ask("-l 127.0.0.1 -s req -c off -S nss_db_dir=/q") else {
             panic!()
         };
-        assert_eq!((tls.required, tls.client_certificates, tls.folder), (true, false, "/q".into()));
+        assert_eq!((tls.client_certificates, tls.folder), (false, "/q".into()));
+        for line in ["", "-s on"] {
+            std::assert_matches!(ask(line), Ok(Invocation::Serve(_, Some(_))));
+        }
         assert_eq!(options.listen, ["127.0.0.1:5403".parse().unwrap()]);
         for (line, text) in [
             ("-p 0", "corosync-qnetd: host port must be in range 1-65535\n"),

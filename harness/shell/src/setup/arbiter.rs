@@ -15,6 +15,7 @@ use harness_drive::transport::host;
 use std::path::Path;
 use std::time::Duration;
 use totem_core::config::{Config, DeviceModel, DeviceSettings, NetSettings};
+use totem_core::quorum::arbiter::Algorithm;
 use totem_core::quorum::{Options, Roster};
 
 const PORT: u16 = 5403;
@@ -50,7 +51,7 @@ pub(super) fn add(cluster: &mut Cluster, machine: &Machine) -> Result<(), Proble
     certify(cluster, &arbiter)?;
     if !is(cluster, machine) {
         let old = DeviceSettings::read(&cluster.config)?;
-        change_in_steps(cluster, corosync_conf::with_arbiter(&cluster.text, address, cluster.nodes.len()))?;
+        change_in_steps(cluster, corosync_conf::with_arbiter(&cluster.text, address))?;
         // The last vote of the old arbiter counts for this long, and would pass for that of the new one.
         std::thread::sleep(old.map_or(Duration::ZERO, |old| old.timeout));
     }
@@ -63,6 +64,12 @@ pub(super) fn add(cluster: &mut Cluster, machine: &Machine) -> Result<(), Proble
         .into());
     }
     println!("The arbiter votes for all nodes.");
+    if cluster.nodes.len() % 2 == 1 && settings(cluster).is_some_and(|net| net.algorithm == Algorithm::FfSplit) {
+        println!(
+            "An odd number of nodes has no tie to break, and needs one more node while the arbiter is down. \
+            `algorithm: lms` in place of `votes` and `algorithm` lets the last node go on, but is outside the guarantees."
+        );
+    }
     Ok(())
 }
 

@@ -4,7 +4,7 @@ use super::files::{Bundle, Paths, check};
 use super::machines::Located;
 use super::secrets::Secrets;
 use super::transport::{self, Transport};
-use super::{Problem, SetupError, machines_of, service, watchdog};
+use super::{Problem, SetupError, cib, delay, machines_of, service, watchdog};
 use crate::ring::{DistributionError, Members};
 use harness_client::NodeClient;
 use harness_drive::control::socket_path;
@@ -63,6 +63,9 @@ impl Cluster {
             eprintln!("WARNING: after this change, {warning}");
         }
         let nodes = machines_of(&config);
+        if config.quorum.two_node && !self.config.quorum.two_node && nodes.len() == 2 && service::runs() {
+            delay_fencing(nodes.iter().map(|node| &node.name).min().ok_or(SetupError::NoNodes)?)?;
+        }
         let stay: Vec<Located> =
             self.nodes.iter().filter(|old| nodes.iter().any(|new| new.name == old.name)).cloned().collect();
         match Members::reach(&socket_path())
@@ -118,6 +121,18 @@ impl Cluster {
         }
         Ok(())
     }
+}
+
+fn delay_fencing(node: &str) -> Result<(), Problem> {
+    let mut devices = Vec::new();
+    cib::edit(|cib| delay::add(cib, node).map(|changed| devices = changed))?;
+    for device in devices {
+        println!(
+            "{device} now waits {} before it fences {node}, so that two nodes cannot fence each other.",
+            delay::DELAY.1
+        );
+    }
+    Ok(())
 }
 
 /// Runs a line of the cluster shell on the running cluster. Its words have no blanks.

@@ -14,8 +14,8 @@ pub(super) fn fresh(cluster: &str, machines: &[Located]) -> String {
     let two = if machines.len() == 2 { TWO } else { "" };
     format!(
         "# What can stand here: corosync.conf(5).\n\
-         totem {{\n    version: 2\n    cluster_name: {cluster}\n    transport: knet\n    crypto_cipher: aes256\n    \
-         crypto_hash: sha256\n}}\n\nnodelist {{\n\
+         totem {{\n    version: 2\n    cluster_name: {cluster}\n    transport: knet\n    crypto_model: metronome\n\
+         }}\n\nnodelist {{\n\
          {nodes}}}\n\nquorum {{\n    provider: corosync_votequorum\n\
          {two}}}\n\nlogging {{\n    to_stderr: no\n    to_syslog: yes\n\
          }}\n"
@@ -127,20 +127,17 @@ fn with_values(text: &str, values: impl IntoIterator<Item = (usize, IpAddr)>) ->
     joined(lines.iter().map(String::as_str))
 }
 
-/// Names an arbiter. If there is one, only its address changes. A new one breaks ties among an even number of nodes; an
-/// odd number has no ties, and there it lets the last node go on (corosync-qdevice(8)).
-pub(super) fn with_arbiter(text: &str, host: IpAddr, nodes: usize) -> String {
+/// Names an arbiter. If there is one, only its address changes. A new one breaks ties.
+pub(super) fn with_arbiter(text: &str, host: IpAddr) -> String {
     let mut lines = placed(text);
     if let Some(at) =
         lines.iter().position(|line| line.around == ["quorum", "device", "net"] && line.value("host").is_some())
     {
         return with_values(text, [(at, host)]);
     }
-    let (votes, algorithm) = if nodes.is_multiple_of(2) { ("        votes: 1\n", "ffsplit") } else { ("", "lms") };
     let device = format!(
-        "    device {{\n        model: net\n\
-         {votes}        net {{\n            host: {host}\n            algorithm: {algorithm}\n            tls: \
-         required\n        }}\n    }}"
+        "    device {{\n        model: net\n        votes: 1\n        net {{\n            host: {host}\n            \
+         algorithm: ffsplit\n            tls: required\n        }}\n    }}"
     );
     lines.retain(|line| line.around != ["quorum"] || line.value("two_node").is_none());
     if let Some(end) = lines.iter().position(|line| line.closes(&["quorum"])) {
@@ -205,7 +202,7 @@ mod tests {
     }
 
     fn read(text: &str) -> Config {
-        let config = Config::read(text, Mode::Strict, &Host::new("n1", [])).unwrap();
+        let config = Config::read(text, Mode::default(), &Host::new("n1", [])).unwrap();
         assert!(config.warnings.is_empty(), "{:?}", config.warnings);
         config
     }
@@ -252,9 +249,9 @@ mod tests {
     #[test]
     fn an_arbiter_comes_moves_and_goes() {
         let text = fresh("web", &[machine("n1", &["10.0.0.1"]), machine("n2", &["10.0.0.2"])]);
-        let with = with_arbiter(&text, [10, 0, 0, 5].into(), 2);
+        let with = with_arbiter(&text, [10, 0, 0, 5].into());
         assert_eq!((read(&with).quorum.device.unwrap().votes, two_node(&with)), (Some(1), None));
-        assert_eq!(with_arbiter(&with, [10, 0, 0, 6].into(), 2), with.replace("0.5", "0.6"));
+        assert_eq!(with_arbiter(&with, [10, 0, 0, 6].into()), with.replace("0.5", "0.6"));
         assert_eq!(without_arbiter(&with, 2), text);
     }
 

@@ -1,6 +1,7 @@
 //! Sets up the usual kinds of fencing: asks for what a device needs, tries it, and only then relies on it.
 
 use super::cluster::{Cluster, crm, within};
+use super::delay::DELAY;
 use super::fence_test::TESTED;
 use super::prompts::{ask, ask_password};
 use super::{Problem, cib, hosts};
@@ -211,7 +212,7 @@ pub(super) fn set_up(cluster: &Cluster, kind: Kind, named: &[String]) -> Result<
         if cluster.config.quorum.two_node
             && all.iter().find(|name| cluster.node(name).is_some()) == Some(&device.machine)
         {
-            device.parameters.insert("pcmk_delay_base".to_owned(), "10s".to_owned());
+            device.parameters.insert(DELAY.0.to_owned(), DELAY.1.to_owned());
         }
     }
     cib::edit(|cib| devices.iter().try_for_each(|device| device.write(cib)))?;

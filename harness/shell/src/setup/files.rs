@@ -11,6 +11,7 @@ use harness_tool::file;
 use serde::{Deserialize, Serialize};
 use std::fs::{self, DirBuilder, Permissions};
 use std::io::{self, ErrorKind, Write};
+use std::net::IpAddr;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use totem_core::config::{Accounts, Config, Host, Mode, Problem, parse};
@@ -34,6 +35,9 @@ pub(super) struct Bundle {
     /// Whether to start the node.
     #[serde(default)]
     pub(super) start: bool,
+    /// Whether a second bundle will start it.
+    #[serde(default)]
+    pub(super) start_follows: bool,
     #[serde(default)]
     pub(super) secrets: Secrets,
 }
@@ -114,7 +118,7 @@ pub(super) fn check(text: &str, host: &Host) -> Result<Config, SetupError> {
 }
 
 /// A new random key.
-pub(super) fn new_key() -> Result<Vec<u8>, SetupError> {
+pub(crate) fn new_key() -> Result<Vec<u8>, SetupError> {
     let mut key = Vec::with_capacity(KEY);
     while key.len() < KEY {
         key.extend(random().map_err(|error| SetupError::File { path: "/dev/urandom".into(), error })?);
@@ -156,6 +160,18 @@ impl Paths {
     fn remembers(&self) -> bool {
         fs::read_dir(&self.state).is_ok_and(|mut entries| entries.next().is_some())
             && !in_place::is_removed(&self.state, Path::new(CIB_FOLDER))
+    }
+
+    /// Refuses to join the cluster of the node at these addresses if this machine has the files of another one.
+    pub(super) fn check_free_for(&self, addresses: &[IpAddr]) -> Result<(), SetupError> {
+        let text = self.text()?;
+        let lists =
+            |config: Config| config.nodes.iter().flat_map(|it| it.addresses.values()).any(|it| addresses.contains(it));
+        match &text {
+            Some(text) if check(text, &host()).is_ok_and(lists) => Ok(()),
+            None if !self.remembers() && !self.key.exists() => Ok(()),
+            _ => Err(self.other_cluster(&(text, None))),
+        }
     }
 
     /// Installs the files on this machine. If that is refused, nothing changes.
@@ -201,7 +217,7 @@ impl Paths {
             }
             _ => return Err(self.other_cluster(&old)),
         };
-        self.write(bundle, key.as_deref())
+        self.write(bundle, key.as_deref(), wanted.totem.key.is_some())
             .map_err(|error| SetupError::File { path: self.configuration.clone(), error })?;
         Ok(installed)
     }
@@ -222,7 +238,7 @@ impl Paths {
         put_aside([&self.configuration, &self.key, &self.state])
     }
 
-    fn write(&self, bundle: &Bundle, key: Option<&Path>) -> io::Result<()> {
+    fn write(&self, bundle: &Bundle, key: Option<&Path>, has_inline_key: bool) -> io::Result<()> {
         for path in key.into_iter().chain([self.configuration.as_path()]) {
             let folder = path.parent().unwrap_or(Path::new("/"));
             DirBuilder::new().recursive(true).mode(0o755).create(folder)?;
@@ -232,6 +248,9 @@ impl Paths {
                 file.set_permissions(Permissions::from_mode(0o400))?;
                 file.write_all(&bundle.key)
             })?;
+        }
+        if has_inline_key {
+            return file::write_private(&self.configuration, |file| file.write_all(bundle.configuration.as_bytes()));
         }
         let is_new = !self.configuration.exists();
         file::write(&self.configuration, &bundle.configuration)?;
@@ -337,7 +356,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let (place, host) = (place(folder.path()), Host::new("n1", []));
         let mut open = bundle("web", 1);
-        open.configuration = open.configuration.replace("aes256", "none").replace("sha256", "none");
+        open.configuration = open.configuration.replace("crypto_model: metronome", "secauth: off");
         open.key = place.key(&check(&open.configuration, &host).unwrap()).unwrap();
         assert_eq!(open.key, b"");
         assert_eq!(place.install_on(&open, &host).unwrap(), Installed::New);

@@ -5,6 +5,7 @@ pub(crate) mod certificates;
 mod cib;
 mod cluster;
 mod corosync_conf;
+mod delay;
 pub(crate) mod error;
 pub(crate) mod fence_test;
 mod fencing;
@@ -362,6 +363,9 @@ pub fn join_host(other: &str, machine: &str) -> Result<(), SetupError> {
             look_up(other).into_iter().next().ok_or_else(|| SetupError::UnknownHost { other: other.to_owned() })?;
         machine.given.extend(own_address_towards(there).map(|own| own.to_string()));
     }
+    // The other machine changes its node list before it answers.
+    Paths::default().check_free_for(&look_up(other))?;
+    service::check_port()?;
     let word = format!("{}={}", machine.name, machine.given.join(","));
     let mut bundle: Option<Bundle> = None;
     transport::ssh(

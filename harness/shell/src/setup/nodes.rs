@@ -23,21 +23,34 @@ pub(super) fn add(arguments: &Arguments, cluster: &mut Cluster) -> Result<bool, 
     let start = !arguments.no_start;
     let mut reached = Vec::new();
     for machine in &arguments.machines {
-        let before = Some(cluster.text.clone());
-        let (node, changed) = list(cluster, machine, !start)?;
-        let bundle = Bundle { before, replace: arguments.replace, start, ..cluster.bundle()? };
+        let (node, text) = listed(cluster, machine)?;
+        let (before, configuration) =
+            (Some(cluster.text.clone()), text.clone().unwrap_or_else(|| cluster.text.clone()));
+        let bundle = Bundle { configuration, before, replace: arguments.replace, start, ..cluster.bundle()? };
+        let (is_changed, is_own) = (text.is_some(), node.name == cluster.nodes[0].name);
+        let mut channel = cluster.transport.to(&node);
+        // The list changes only if the machine accepts its files, and the node starts only once it is listed.
+        let has_files = is_changed && !arguments.hand_over && !is_own && !runs(&node);
+        if has_files && !channel.deliver(&Bundle { start: false, start_follows: start, ..bundle.clone() }) {
+            eprintln!("The cluster has not changed.");
+            return Ok(false);
+        }
+        text.map(|text| cluster.change(text, !start)).transpose()?;
         if arguments.hand_over {
             println!("{}", serde_json::to_string(&bundle)?);
             return Ok(true);
         }
-        if node.name == cluster.nodes[0].name || ((changed || cluster.transport != Transport::Ssh) && runs(&node)) {
+        if is_own || (!has_files && (is_changed || cluster.transport != Transport::Ssh) && runs(&node)) {
             continue;
         }
-        let node = [node];
-        if !cluster.transport.deliver_all(&node, &bundle) || (start && !arrived(&node)) {
+        if (start || !has_files) && !channel.deliver(&bundle) {
+            eprintln!("{} is listed. When that is fixed, run the same command again to finish.", node.name);
             return Ok(false);
         }
-        reached.extend(node);
+        if start && !arrived(std::slice::from_ref(&node)) {
+            return Ok(false);
+        }
+        reached.push(node);
     }
     if start {
         conclude(&cluster.nodes, &reached, cluster.transport);
@@ -49,11 +62,11 @@ fn runs(node: &Located) -> bool {
     NodeClient::at(None).status().is_ok_and(|report| report.online.contains(&node.name))
 }
 
-/// Adds the machine with its addresses to the node list of all members. Returns it, and whether the list changed.
-fn list(cluster: &mut Cluster, machine: &Machine, force: bool) -> Result<(Located, bool), Problem> {
+/// The machine with its addresses, and the `corosync.conf` that lists it so, unless the present one does.
+fn listed(cluster: &Cluster, machine: &Machine) -> Result<(Located, Option<String>), Problem> {
     let known = cluster.node(&machine.name).cloned();
     if let Some(node) = known.as_ref().filter(|_| machine.given.is_empty()) {
-        return Ok((node.clone(), false));
+        return Ok((node.clone(), None));
     }
     // Resolved together with the others, so that the address families match and no address is used twice.
     let others = cluster.nodes.iter().filter(|node| Some(*node) != known.as_ref()).map(Machine::from);
@@ -62,7 +75,7 @@ fn list(cluster: &mut Cluster, machine: &Machine, force: bool) -> Result<(Locate
     let node = locate(&all, &host(), &look_up)?.pop().expect("one for each");
     println!("{node}");
     let text = match known {
-        Some(known) if known == node => return Ok((node, false)),
+        Some(known) if known == node => return Ok((node, None)),
         Some(_) => corosync_conf::with_addresses(&cluster.text, &node),
         None => {
             let listed: Vec<u32> = cluster.config.nodes.iter().map(|node| node.id).collect();
@@ -73,8 +86,7 @@ fn list(cluster: &mut Cluster, machine: &Machine, force: bool) -> Result<(Locate
     if !machines_of(&check(&text, &host())?).contains(&node) {
         return Err(UNUSUAL.into());
     }
-    cluster.change(text, force)?;
-    Ok((node, true))
+    Ok((node, Some(text)))
 }
 
 /// The CIB keeps attributes by id. So a machine gets the id that its name has there, and never that of another name.

@@ -191,18 +191,19 @@ pub(super) fn start() -> Result<&'static str, SetupError> {
     start_after(Unit::enable)
 }
 
+/// Refuses to start the node while Corosync or Pacemaker runs here.
+pub(super) fn check_port() -> Result<(), SetupError> {
+    let active = ["pacemaker.service", "corosync.service"].into_iter().find(|unit| is_active(unit));
+    // They may stand for the node's service.
+    active.filter(|_| !runs() && !is_active(UNIT)).map_or(Ok(()), |unit| Err(SetupError::PortInUse { unit }))
+}
+
 fn start_after(prepare: fn(&Unit) -> Result<(), SetupError>) -> Result<&'static str, SetupError> {
     let ran = runs();
     if !is_there() {
         return Ok(if ran { "the node runs" } else { BY_HAND });
     }
-    // They may stand for the node's service.
-    let free = ran || is_active(UNIT);
-    for unit in ["pacemaker.service", "corosync.service"] {
-        if !free && is_active(unit) {
-            return Err(SetupError::PortInUse { unit });
-        }
-    }
+    check_port()?;
     prepare(&NODE)?;
     if ran {
         return Ok("the node runs");

@@ -6,12 +6,13 @@ use super::secrets::Secrets;
 use super::task::{Task, TaskResult};
 use super::{Problem, SetupError, service};
 use harness_drive::Outdated;
-use harness_drive::invitation::{self, Code, PORT, follow, invite};
+use harness_drive::invitation::{self, Code, Other, PORT, follow, invite};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{IpAddr, ToSocketAddrs};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 use tokio::net::TcpListener;
+use tokio::runtime::Runtime;
 
 /// How long a code is valid.
 const VALID: Duration = Duration::from_secs(10 * 60);
@@ -35,18 +36,13 @@ impl Transport {
     /// Installs a bundle on each machine, and returns whether all have it. A failure is reported and does not keep the
     /// others waiting.
     pub(super) fn deliver_all(self, machines: &[Located], bundle: &Bundle) -> bool {
-        let bundle = serde_json::to_vec(bundle).expect("text can be written");
-        let mut all = true;
-        for machine @ Located { name, .. } in machines {
-            let done = match self {
-                Transport::Ssh => send(machine, &bundle),
-                Transport::Code(own) => {
-                    hand_out(own, machine, &bundle).and_then(|word| check_result(name, word)).map(drop)
-                }
-            };
-            all &= done.inspect_err(|error| eprintln!("{name}: {error}")).is_ok();
-        }
-        all
+        let failed = machines.iter().filter(|machine| !self.to(machine).deliver(bundle));
+        failed.count() == 0
+    }
+
+    /// A channel for several bundles to one machine.
+    pub(super) fn to(self, machine: &Located) -> Channel<'_> {
+        Channel { transport: self, machine, joined: None }
     }
 
     /// Has another machine carry out a task, and returns the files that it answers with.
@@ -65,10 +61,33 @@ impl Transport {
                 let done = ssh(&address.unwrap_or_else(|| target(machine)), &machine.name, &["--task"], &task, on_line);
                 done.and_then(|()| word.ok_or(SetupError::NoAnswer))
             }
-            Transport::Code(own) => hand_out(own, machine, &task),
+            Transport::Code(own) => Joined::by_code(own, machine).and_then(|mut joined| joined.exchange(&task)),
         };
         word.and_then(|word| check_result(&machine.name, word))
             .map_err(|error| SetupError::OnMachine { name: machine.name.clone(), error: Box::new(error) })
+    }
+}
+
+/// The way to one machine. With a code, that is one connection for all bundles.
+pub(super) struct Channel<'m> {
+    transport: Transport,
+    machine: &'m Located,
+    joined: Option<Joined>,
+}
+
+impl Channel<'_> {
+    /// Installs a bundle, and returns whether the machine has it. A failure is reported.
+    pub(super) fn deliver(&mut self, bundle: &Bundle) -> bool {
+        let (name, bundle) = (&self.machine.name, serde_json::to_vec(bundle).expect("text can be written"));
+        let done = match self.transport {
+            Transport::Ssh => send(self.machine, &bundle),
+            Transport::Code(own) => {
+                let joined = self.joined.take().map_or_else(|| Joined::by_code(own, self.machine), Ok);
+                let result = joined.and_then(|joined| self.joined.insert(joined).exchange(&bundle));
+                result.and_then(|result| check_result(name, result)).map(drop)
+            }
+        };
+        done.inspect_err(|error| eprintln!("{name}: {error}")).is_ok()
     }
 }
 
@@ -177,26 +196,40 @@ pub(super) fn say(machine: &str, line: &str) {
     println!("{machine}: {}", policy_core::display::report::printable(line));
 }
 
-/// Prints a code, and waits until the machine has fetched its files.
-fn hand_out(own: IpAddr, machine: &Located, message: &[u8]) -> Result<TaskResult, SetupError> {
-    let name = &machine.name;
-    crate::runtime()?.block_on(async {
-        let listener = TcpListener::bind((own, PORT)).await.map_err(|error| SetupError::Listen { own, error })?;
+/// The connection to a machine that has used a code.
+struct Joined {
+    other: Other,
+    runtime: Runtime,
+}
+
+impl Joined {
+    /// Prints a code, and waits until the machine has used it.
+    fn by_code(own: IpAddr, Located { name, .. }: &Located) -> Result<Joined, SetupError> {
+        let runtime = crate::runtime()?;
+        let listener = runtime.block_on(TcpListener::bind((own, PORT)));
+        let listener = listener.map_err(|error| SetupError::Listen { own, error })?;
         let code = Code::new(own)?;
         println!("On {name}, within {} minutes:\n\n    metronome setup --join {code}\n", VALID.as_secs() / 60);
         let stranger = |from| eprintln!("{from} used a wrong code, and was refused");
-        let (from, hello, mut other) =
-            invite(listener, &code, VALID, stranger).await.map_err(|error| match error.kind() {
+        let (from, hello, other) =
+            runtime.block_on(invite(listener, &code, VALID, stranger)).map_err(|error| match error.kind() {
                 std::io::ErrorKind::TimedOut => SetupError::CodeExpired,
                 _ => error.into(),
             })?;
         let who = serde_json::from_slice(&hello).map_or_else(|_| String::new(), |word: TaskResult| word.said);
         say(name, &format!("{who} ({}) has used the code", from.ip()));
+        Ok(Joined { other, runtime })
+    }
+
+    fn exchange(&mut self, message: &[u8]) -> Result<TaskResult, SetupError> {
         let broken = |error: std::io::Error| SetupError::Disconnected { error };
-        other.send(message).await.map_err(broken)?;
-        let answer = tokio::time::timeout(START_TIMEOUT, other.receive()).await.map_err(|_| SetupError::NoAnswer)?;
-        serde_json::from_slice(&answer.map_err(broken)?).map_err(SetupError::from)
-    })
+        self.runtime.block_on(async {
+            self.other.send(message).await.map_err(broken)?;
+            let answer = tokio::time::timeout(START_TIMEOUT, self.other.receive()).await;
+            serde_json::from_slice(&answer.map_err(|_| SetupError::NoAnswer)?.map_err(broken)?)
+                .map_err(SetupError::from)
+        })
+    }
 }
 
 /// The other side: fetches the files with the code, and installs them on this machine.
@@ -206,23 +239,28 @@ pub(super) fn join(code: &str, replace: bool, start: bool) -> Result<(), Problem
     crate::runtime()?.block_on(async {
         let hello = TaskResult { said: host.name, done: true, ..TaskResult::default() };
         let mut other = follow(&code, invitation::PORT, hello.encode().as_bytes()).await?;
-        let message = other.receive().await.map_err(|error| SetupError::Disconnected { error })?;
-        let word = match serde_json::from_slice(&message) {
-            Ok(Task::BecomeHost { key, .. }) if replace => Task::BecomeHost { key, replace }.carry_out(),
-            Ok(task) => task.carry_out(),
-            Err(_) => {
-                let mut bundle: Bundle = serde_json::from_slice(&message)?;
-                bundle.replace |= replace;
-                bundle.start &= start;
-                TaskResult::of(take(&Paths::default(), &bundle))
+        let mut is_last = false;
+        while !std::mem::replace(&mut is_last, true) {
+            let message = other.receive().await.map_err(|error| SetupError::Disconnected { error })?;
+            let word = match serde_json::from_slice(&message) {
+                Ok(Task::BecomeHost { key, .. }) if replace => Task::BecomeHost { key, replace }.carry_out(),
+                Ok(task) => task.carry_out(),
+                Err(_) => {
+                    let mut bundle: Bundle = serde_json::from_slice(&message)?;
+                    is_last = !bundle.start_follows;
+                    bundle.replace |= replace;
+                    bundle.start &= start;
+                    bundle.start_follows &= start;
+                    TaskResult::of(take(&Paths::default(), &bundle))
+                }
+            };
+            // The machine that gave the code may have given up, but this one is set up nevertheless.
+            let _ = other.send(word.encode().as_bytes()).await;
+            if !word.done {
+                return Err(word.said.into());
             }
-        };
-        // The machine that gave the code may have given up, but this one is set up nevertheless.
-        let _ = other.send(word.encode().as_bytes()).await;
-        if !word.done {
-            return Err(word.said.into());
+            println!("{}", word.said);
         }
-        println!("{}", word.said);
         Ok(())
     })
 }
@@ -241,6 +279,10 @@ fn asked() -> Result<String, Problem> {
 /// What could not be done.
 pub(super) fn take(place: &Paths, bundle: &Bundle) -> Result<String, SetupError> {
     use super::files::Installed;
+    let starts = bundle.start || bundle.start_follows;
+    if starts {
+        service::check_port()?;
+    }
     let installed = place.install(bundle)?;
     let files = match installed {
         Installed::New => "corosync.conf and the key were installed",
@@ -248,11 +290,11 @@ pub(super) fn take(place: &Paths, bundle: &Bundle) -> Result<String, SetupError>
         Installed::Unchanged => "corosync.conf and the key were already installed",
         Installed::Different => "corosync.conf has settings of its own, which stay",
     };
+    if starts && installed == Installed::Changed {
+        service::reload()?;
+    }
     if !bundle.start {
         return Ok(files.to_owned());
-    }
-    if installed == Installed::Changed {
-        service::reload()?;
     }
     let started = service::start().map_err(|error| SetupError::NotStarted { files, error: Box::new(error) })?;
     Ok(format!("{files}; {started}"))
