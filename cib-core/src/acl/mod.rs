@@ -19,13 +19,17 @@
 //! # Ok::<(), cib_core::xml::XmlError>(())
 //! ```
 
+mod enabled;
 mod permissions;
 mod render;
+mod rules;
 
 pub use permissions::{Mode, Permissions};
 pub use render::{Marking, RenderError, render};
+pub use rules::Unreadable;
 
-use crate::xml::{Document, XPath, XmlNode};
+use crate::xml::{Document, XmlNode};
+use rules::Rule;
 
 /// The right that a rule gives for the elements it matches.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -35,25 +39,15 @@ pub(crate) enum Kind {
     Deny,
 }
 
-/// One rule of a user. A rule whose path is malformed matches nothing.
-#[derive(Clone, Debug)]
-pub(crate) struct Rule {
-    pub(crate) kind: Kind,
-    xpath: Option<XPath>,
-}
-
-impl Rule {
-    /// The elements that the rule marks: matched ones, and those of matched attributes, texts and comments.
-    pub(crate) fn elements(&self, doc: &Document) -> Vec<XmlNode> {
-        let found = self.xpath.as_ref().map(|xpath| xpath.select(doc).unwrap_or_default()).unwrap_or_default();
-        found.into_iter().filter_map(|it| it.nearest_element(doc)).collect()
-    }
-}
+/// Stands in a list of groups that may be incomplete. The denials of all groups then apply. No group has this name.
+pub const UNKNOWN_GROUPS: &str = ":";
 
 /// The rules that a document has for one user.
 #[derive(Clone, Debug)]
 pub struct Acl {
     pub(crate) rules: Vec<Rule>,
+    /// Whether the [replicated](Acl::replicated) rules are others.
+    is_stricter: bool,
 }
 
 /// Whether a user may do everything whatever the document says.
@@ -61,31 +55,37 @@ pub fn is_privileged(user: &str) -> bool {
     matches!(user, "root" | "hacluster")
 }
 
+/// The settings of access control in a document that cannot be understood [CB-13.6].
+pub fn unreadable(doc: &Document) -> Vec<Unreadable> {
+    enabled::unreadable(doc).chain(rules::unreadable(doc)).collect()
+}
+
+fn unprivileged(user: Option<&str>) -> Option<&str> {
+    user.filter(|user| !user.is_empty() && !is_privileged(user))
+}
+
 impl Acl {
     /// The rules for a user who is a member of `groups`; `None` where access control does not apply: no user, a
-    /// privileged one, or `enable-acl` is not true [CB-13.1].
+    /// privileged one, or `enable-acl` is false [CB-13.1]. What cannot be understood denies [CB-13.6].
     pub fn for_user(doc: &Document, user: Option<&str>, groups: &[String]) -> Option<Acl> {
-        let user = user.filter(|user| !user.is_empty() && !is_privileged(user))?;
-        enabled(doc).then(|| Acl::rules_of(doc, user, groups))
+        let acl = Acl::rules_of(doc, unprivileged(user).filter(|_| enabled::strict(doc))?, groups);
+        Some(Acl { is_stricter: acl.is_stricter || !enabled::replicated(doc), ..acl })
+    }
+
+    /// The rules by which every copy checks a write. They skip what cannot be understood, and must stay so, or the
+    /// copies of different releases would diverge. The node that takes the request applies [`Acl::for_user`] first.
+    pub(crate) fn replicated(doc: &Document, user: Option<&str>, groups: &[String]) -> Option<Acl> {
+        Some(rules::replicated(doc, unprivileged(user).filter(|_| enabled::replicated(doc))?, groups))
     }
 
     /// The rules for a user, whether access control is on or not [CB-13.2].
     pub fn rules_of(doc: &Document, user: &str, groups: &[String]) -> Acl {
-        let mut rules = Vec::new();
-        if let Some(acls) = doc.only("acls") {
-            for subject in doc.children(acls) {
-                let name = doc.attr(subject, "name").filter(|n| !n.is_empty()).or(doc.id(subject)).unwrap_or_default();
-                let applies = match doc.name(subject) {
-                    "acl_target" => name == user,
-                    "acl_group" => groups.iter().any(|g| g == name),
-                    _ => false,
-                };
-                if applies {
-                    subject_rules(doc, acls, subject, &mut rules);
-                }
-            }
-        }
-        Acl { rules }
+        rules::strict(doc, user, groups)
+    }
+
+    /// Whether the copies may allow a write that these rules deny.
+    pub(crate) fn is_stricter_than_copies(&self, doc: &Document) -> bool {
+        self.is_stricter || !self.rules.iter().all(|rule| rule.can_be_evaluated(doc))
     }
 
     /// What the user may see of a document; `None` if nothing at all [CB-13.3].
@@ -96,7 +96,8 @@ impl Acl {
         let permissions = Permissions::of(self, doc);
         let mut copy = doc.clone();
         for rule in self.rules.iter().filter(|rule| rule.kind == Kind::Deny) {
-            for n in rule.elements(&copy) {
+            // An earlier rule may have removed what this one tests.
+            for n in [rule.elements(&copy), rule.elements(doc)].concat() {
                 if copy.is_alive(n) && !purge(&mut copy, &permissions, n) {
                     return None;
                 }
@@ -138,55 +139,5 @@ fn purge(doc: &mut Document, permissions: &Permissions, top: XmlNode) -> bool {
     true
 }
 
-fn subject_rules(doc: &Document, acls: XmlNode, subject: XmlNode, rules: &mut Vec<Rule>) {
-    for child in doc.children(subject) {
-        match doc.name(child) {
-            "role" => {
-                let id = doc.id(child);
-                if let Some(role) = doc.children_named(acls, "acl_role").find(|&r| doc.id(r) == id) {
-                    rules.extend(doc.children_named(role, "acl_permission").filter_map(|p| rule(doc, p)));
-                }
-            }
-            "acl_permission" => rules.extend(rule(doc, child)),
-            _ => {}
-        }
-    }
-}
-
-fn rule(doc: &Document, n: XmlNode) -> Option<Rule> {
-    let kind = match doc.attr(n, "kind")? {
-        "read" => Kind::Read,
-        "write" => Kind::Write,
-        "deny" => Kind::Deny,
-        _ => return None,
-    };
-    let given = |name| doc.attr(n, name).filter(|v| !v.is_empty());
-    let (tag, reference, attribute) = (given("object-type"), given("reference"), given("attribute"));
-    let xpath = match (given("xpath"), tag, reference) {
-        (Some(xpath), _, _) => xpath.to_owned(),
-        (None, None, None) => return None,
-        (None, tag, reference) => {
-            let condition = match (reference, attribute) {
-                (Some(id), Some(attribute)) => format!("[@id='{id}' and @{attribute}]"),
-                (Some(id), None) => format!("[@id='{id}']"),
-                (None, Some(attribute)) => format!("[@{attribute}]"),
-                (None, None) => String::new(),
-            };
-            format!("//{}{condition}", tag.unwrap_or("*"))
-        }
-    };
-    Some(Rule { kind, xpath: XPath::parse(&xpath).ok() })
-}
-
-/// Whether the cluster property `enable-acl` is true. Property sets with rules do not count.
-fn enabled(doc: &Document) -> bool {
-    let Some(config) = doc.path(doc.root(), &["configuration", "crm_config"]) else { return false };
-    let mut sets: Vec<XmlNode> =
-        doc.children_named(config, "cluster_property_set").filter(|&set| doc.child(set, "rule").is_none()).collect();
-    let score = |set: XmlNode| doc.attr(set, "score").and_then(crate::cib::score::parse_score).unwrap_or(0);
-    sets.sort_by_cached_key(|&set| (doc.id(set) != Some("cib-bootstrap-options"), core::cmp::Reverse(score(set))));
-    let mut pairs = sets.iter().flat_map(|&set| doc.children_named(set, "nvpair"));
-    let value =
-        pairs.find(|&pair| doc.attr(pair, "name") == Some("enable-acl")).and_then(|pair| doc.attr(pair, "value"));
-    crate::rules::is_true(value)
-}
+#[cfg(test)]
+mod tests;

@@ -138,6 +138,14 @@ impl Cib {
         perform::look(&self.doc, request)
     }
 
+    /// Why a member must not pass a user's write on to the copies, which skip ACLs that they cannot understand
+    /// [CB-13.6]. Any failure counts, because the write may succeed on a later version.
+    pub fn refusal(&self, request: &Request) -> Option<Code> {
+        let acl = crate::acl::Acl::for_user(self, request.user.as_deref(), &request.groups)?;
+        let is_checked = request.operation.modifies() && acl.is_stricter_than_copies(self);
+        is_checked.then(|| self.clone().perform(request, Holder::File).result.err())?
+    }
+
     /// The matches of an XPath.
     pub fn select(&self, xpath: &str) -> Vec<Found<'_>> {
         self.doc.select(xpath)

@@ -21,7 +21,8 @@ pub enum Holder {
     /// A member in a partition without quorum. Its epoch never rises, so that its copy cannot win over changes that the
     /// partition with quorum has acknowledged. Otherwise as [`Holder::Member`].
     Minority,
-    /// A tool that works on a file. It neither tracks changes nor refuses documents of newer clusters.
+    /// A tool that works on a file. It neither tracks changes nor refuses documents of newer clusters. No other copy
+    /// has to agree, so an ACL that cannot be understood denies.
     File,
 }
 
@@ -73,7 +74,8 @@ pub(super) fn perform(cib: &mut Cib, request: &Request, holder: Holder, scope: P
     digest.take();
     peer_digest.take();
     *summed = false;
-    let acl = Acl::for_user(doc, request.user.as_deref(), &request.groups);
+    let rules = if holder.is_member() { Acl::replicated } else { Acl::for_user };
+    let acl = rules(doc, request.user.as_deref(), &request.groups);
     let permissions = acl.as_ref().map(|acl| Permissions::of(acl, doc));
     doc.checkpoint();
     let mut still_valid = *valid;

@@ -23,7 +23,7 @@ pub(super) fn perform(release: Release, cib: &mut Cib, request: &Request) -> Out
     version.take();
     digest.take();
     peer_digest.take();
-    let acl = Acl::for_user(doc, request.user.as_deref(), &request.groups);
+    let acl = Acl::replicated(doc, request.user.as_deref(), &request.groups);
     let permissions = acl.as_ref().map(|acl| Permissions::of(acl, doc));
     let source = versions(doc);
     doc.checkpoint();

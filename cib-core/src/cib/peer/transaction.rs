@@ -23,7 +23,7 @@ pub(super) fn run(work: &mut Work<'_>, valid: &mut bool, summed: bool, request: 
         if has_ambiguous_section(member, &documents) {
             return Err(Code::Einval.into());
         }
-        let acl = Acl::for_user(work.doc(), request.user.as_deref(), &request.groups);
+        let acl = Acl::replicated(work.doc(), request.user.as_deref(), &request.groups);
         work.editor.permissions = acl.as_ref().map(|acl| Permissions::of(acl, work.doc()));
         change(work, valid, summed, member, acl.as_ref())?;
         count = count.max(core::mem::replace(&mut work.count, Count::Nothing));

@@ -104,7 +104,13 @@ const STEPS: u64 = 200_000_000;
 impl XPath {
     /// Parses an expression.
     pub fn parse(text: &str) -> Result<XPath, XPathError> {
-        Ok(XPath { expr: parse::parse(text)? })
+        Ok(XPath { expr: parse::parse(text, false)? })
+    }
+
+    /// Parses the path of an ACL. Lists with `or`, `and` or `|` can be long, and `id()`, which finds nothing in a CIB,
+    /// is an error. Replicated requests keep the limits of [`parse`](Self::parse), which all releases share.
+    pub(crate) fn parse_for_acl(text: &str) -> Result<XPath, XPathError> {
+        Ok(XPath { expr: parse::parse(text, true)? })
     }
 
     /// All matches in document order, with the document as context.

@@ -9,12 +9,14 @@ use super::lex::{Token, tokens};
 const DEPTH: usize = 64;
 /// Bytes of an expression.
 const LENGTH: usize = 64 << 10;
+/// Bytes of the path of an ACL.
+const ACL_LENGTH: usize = 4 << 20;
 
-pub(super) fn parse(text: &str) -> Result<Expr, XPathError> {
-    if text.len() > LENGTH {
+pub(super) fn parse(text: &str, is_acl: bool) -> Result<Expr, XPathError> {
+    if text.len() > if is_acl { ACL_LENGTH } else { LENGTH } {
         return Err(XPathError::TooLarge);
     }
-    let mut parser = Parser { tokens: tokens(text)?, at: 0, depth: 0, end: text.chars().count() + 1 };
+    let mut parser = Parser { tokens: tokens(text)?, at: 0, depth: 0, end: text.chars().count() + 1, is_acl };
     let expr = parser.or()?;
     if parser.at < parser.tokens.len() {
         return Err(parser.error("an operator or the end"));
@@ -27,6 +29,7 @@ struct Parser {
     at: usize,
     depth: usize,
     end: usize,
+    is_acl: bool,
 }
 
 type Parsed = Result<Expr, XPathError>;
@@ -72,18 +75,35 @@ impl Parser {
         Ok(left)
     }
 
+    /// Operands of an associative operator. For an ACL they form a balanced tree, so their number needs no limit.
+    fn list(&mut self, operand: fn(&mut Self) -> Parsed, operator: fn(&Token) -> Option<Binary>) -> Parsed {
+        if !self.is_acl {
+            return self.row(operand, operator);
+        }
+        let (mut operands, mut join) = (vec![operand(self)?], None);
+        while let Some(make) = self.peek().and_then(operator) {
+            self.at += 1;
+            join = Some(make);
+            operands.push(operand(self)?);
+        }
+        Ok(match join {
+            Some(make) => balanced(operands, make),
+            None => operands.remove(0),
+        })
+    }
+
     fn or(&mut self) -> Parsed {
         if self.depth >= DEPTH {
             return Err(XPathError::TooLarge);
         }
         self.depth += 1;
-        let expr = self.row(Self::and, |t| (*t == Token::Or).then_some(Expr::Or));
+        let expr = self.list(Self::and, |t| (*t == Token::Or).then_some(Expr::Or));
         self.depth -= 1;
         expr
     }
 
     fn and(&mut self) -> Parsed {
-        self.row(Self::equality, |t| (*t == Token::And).then_some(Expr::And))
+        self.list(Self::equality, |t| (*t == Token::And).then_some(Expr::And))
     }
 
     fn equality(&mut self) -> Parsed {
@@ -126,7 +146,7 @@ impl Parser {
         while self.take(&Token::Minus) {
             minus += 1;
         }
-        let expr = self.row(Self::path, |t| (*t == Token::Bar).then_some(Expr::Union))?;
+        let expr = self.list(Self::path, |t| (*t == Token::Bar).then_some(Expr::Union))?;
         Ok(match minus {
             0 => expr,
             odd if odd % 2 == 1 => Expr::Negate(Box::new(expr)),
@@ -267,6 +287,7 @@ impl Parser {
     fn call(&mut self, name: &str) -> Parsed {
         let column = self.column();
         let function = Function::named(name)
+            .filter(|&function| !(self.is_acl && function == Function::Id))
             .ok_or_else(|| XPathError::Unsupported { column, what: format!("function '{name}'") })?;
         self.at += 1;
         self.expect(&Token::Open, "'('")?;
@@ -285,6 +306,14 @@ impl Parser {
         }
         Ok(Expr::Call(function, args))
     }
+}
+
+fn balanced(mut operands: Vec<Expr>, make: Binary) -> Expr {
+    if operands.len() == 1 {
+        return operands.remove(0);
+    }
+    let right = operands.split_off(operands.len() / 2);
+    make(Box::new(balanced(operands, make)), Box::new(balanced(right, make)))
 }
 
 fn node_type(name: &str) -> Option<Test> {

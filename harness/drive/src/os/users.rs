@@ -1,5 +1,6 @@
 //! Finds out from the kernel which user is at the other end of a control socket, and what that user may ask for.
 
+use cib_core::acl::UNKNOWN_GROUPS;
 use harness_node::Asker;
 use nix::unistd::{Gid, Group, Uid, User, getgrouplist};
 use std::collections::BTreeSet;
@@ -96,33 +97,40 @@ pub(crate) async fn permissions(tool: &UnixStream, ring: &RingUsers) -> io::Resu
 
 fn known(uid: Uid, gid: Gid, ring: &RingUsers) -> Permissions {
     let user = User::from_uid(uid).ok().flatten();
-    let all = user.as_ref().map_or_else(|| vec![gid], |user| all_groups(user, gid));
+    let all = user.as_ref().map_or_else(|| vec![gid], |user| all_groups(user, gid).unwrap_or(vec![gid]));
     // Without `uidgid` sections, the permissions of the socket have already decided.
     let is_member = || Group::from_name(GROUP).ok().flatten().is_some_and(|group| all.contains(&group.gid));
     let caller = match &user {
         Some(user) => Asker { user: Some(user.name.clone()), groups: groups_that_list(user) },
         // A user without a name is called by its number.
-        None => Asker { user: Some(uid.to_string()), groups: Vec::new() },
+        None => Asker { user: Some(uid.to_string()), groups: unknown_groups() },
     };
     let named = ring.users.contains(&uid.as_raw()) || all.iter().any(|gid| ring.groups.contains(&gid.as_raw()));
     Permissions { ring: named || caller.is_privileged(), cluster: !ring.open || is_member(), caller }
 }
 
-fn all_groups(user: &User, gid: Gid) -> Vec<Gid> {
-    CString::new(user.name.as_str()).ok().and_then(|name| getgrouplist(&name, gid).ok()).unwrap_or_else(|| vec![gid])
+fn all_groups(user: &User, gid: Gid) -> Option<Vec<Gid>> {
+    getgrouplist(&CString::new(user.name.as_str()).ok()?, gid).ok()
+}
+
+fn unknown_groups() -> Vec<String> {
+    vec![UNKNOWN_GROUPS.to_owned()]
 }
 
 /// The groups that count for access control: those that list the user as a member. The primary group does not count by
-/// itself [CB-13.2].
+/// itself [CB-13.2]. A failed look-up must not lift a group's denials.
 fn groups_that_list(user: &User) -> Vec<String> {
-    let group = |gid| Group::from_gid(gid).ok().flatten();
-    let lists = |group: &Group| group.gid != user.gid || group.mem.contains(&user.name);
-    all_groups(user, user.gid).into_iter().filter_map(group).filter(lists).map(|group| group.name).collect()
+    let name = |gid| match Group::from_gid(gid) {
+        Ok(Some(group)) => (gid != user.gid || group.mem.contains(&user.name)).then_some(group.name),
+        Ok(None) if gid == user.gid => None,
+        Ok(None) | Err(_) => Some(UNKNOWN_GROUPS.to_owned()),
+    };
+    all_groups(user, user.gid).map_or_else(unknown_groups, |all| all.into_iter().filter_map(name).collect())
 }
 
-/// The groups of a user; none if this machine does not know the user.
+/// The groups of a user. They are unknown if this machine does not know the user.
 pub fn groups_of(name: &str) -> Vec<String> {
-    User::from_name(name).ok().flatten().map_or_else(Vec::new, |user| groups_that_list(&user))
+    User::from_name(name).ok().flatten().map_or_else(unknown_groups, |user| groups_that_list(&user))
 }
 
 #[cfg(test)]
@@ -137,13 +145,13 @@ mod tests {
         assert_eq!(root.caller.user.as_deref(), Some("root"));
         assert!(root.ring && root.caller.is_privileged());
         let stranger = permissions(3_999_999_999);
-        assert_eq!(stranger.caller, Asker { user: Some("3999999999".to_owned()), groups: Vec::new() });
+        assert_eq!(stranger.caller, Asker { user: Some("3999999999".to_owned()), groups: unknown_groups() });
         assert!(!stranger.ring && !stranger.cluster);
         let named = permissions(3_999_999_998);
         assert!(named.ring && !named.cluster, "uidgid opens the ring alone");
         ring.replace(RingUsers::default());
         let late = known(Uid::from_raw(3_999_999_998), Gid::from_raw(3_999_999_990), &ring);
         assert!(!late.ring && !late.cluster, "the socket is open still, and lets in nobody");
-        assert_eq!(groups_of("nobody here"), [""; 0]);
+        assert_eq!(groups_of("nobody here"), unknown_groups());
     }
 }

@@ -280,7 +280,7 @@ impl Peers {
     /// Executes the request of a tool on another node. Its answer follows the changes that it has caused.
     fn serve_tool(&mut self, cx: &Context<'_>, from: NodeId, tool: Tool) {
         let me = cx.config.id;
-        let caller = Asker { user: tool.user.clone(), groups: Vec::new() };
+        let caller = Asker { user: tool.user.clone(), groups: vec![cib_core::acl::UNKNOWN_GROUPS.to_owned()] };
         let (order, allowed) = match tool.asked.clone() {
             Asked::State { of_dc } if of_dc && !cx.is_dc() => (None, false),
             Asked::State { .. } => (None, true),

@@ -2,7 +2,7 @@
 
 use crate::context::Context;
 use crate::{NodeEvent, RequestError, Sight};
-use cib_core::acl::is_privileged;
+use cib_core::acl::{Acl, is_privileged};
 use cib_core::cib::{CallOptions, Code, Holder, Request as CibRequest};
 use cib_core::xml::XmlNode;
 use policy_core::coordinator::attributes;
@@ -74,9 +74,14 @@ impl<'a> Permissions<'a> {
             return Ok(());
         }
         let request = self.with_rights(request.clone().options(CallOptions::DRY_RUN));
-        match self.cx.replica.cib().clone().perform(&request, Holder::Member).result {
+        if Acl::for_user(self.cx.cib(), request.user.as_deref(), &request.groups).is_none() {
+            return Ok(());
+        }
+        match self.cx.replica.cib().clone().perform(&request, Holder::File).result {
+            // These are found after the rights have been checked ([CB-6.2]).
+            Ok(()) | Err(Code::SchemaValidation | Code::OldData) => Ok(()),
             Err(Code::Eacces) => Err(RequestError::Denied),
-            _ => Ok(()),
+            Err(code) => Err(RequestError::Refused(code.text().to_owned())),
         }
     }
 

@@ -361,7 +361,8 @@ impl<'a> Session<'a> {
         let durable = modifies && request.section.as_deref() != Some("status");
         let request =
             self.permissions.with_rights(request).from(&self.cx.config.name, client.as_deref().unwrap_or("tool"));
-        let request = match self.permissions.sight().restrict(request) {
+        let checked = |request| self.cx.replica.cib().refusal(&request).map_or(Ok(request), Err);
+        let request = match self.permissions.sight().restrict(request).and_then(checked) {
             Ok(request) => request,
             Err(code) => {
                 let reply = Reply::Cib { result: Err(code), output: None };

@@ -1,6 +1,7 @@
 //! What an administrator should know before a node fails: which guarantees the configuration gives up, which of its
 //! safeguards are faulty, and which nodes cannot be fenced. All tools take their warnings from here.
 
+mod acls;
 mod faults;
 pub(crate) mod unfenceable;
 mod votes;

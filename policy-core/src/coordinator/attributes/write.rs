@@ -110,11 +110,11 @@ impl Attributes {
     }
 
     /// The changes of the CIB that a request would lead to, as far as this node knows. The client must have permission
-    /// for them.
+    /// for them, also for those of private attributes, which are never made.
     pub fn writes_of(&self, request: &Request) -> Vec<CibWrite> {
         let write = |name: &str, attribute: &Attribute, value: &Value| {
             let id = self.id_in_cib(value).unwrap_or_else(|| value.node.clone());
-            (!attribute.private).then(|| write_value(name, attribute, &id, value))
+            write_value(name, attribute, &id, value)
         };
         match self.checked(request.clone()) {
             Ok(Some(Request::Update(updates))) => {
@@ -123,7 +123,7 @@ impl Attributes {
                     let (node, remote) = (update.node.unwrap_or_default(), update.remote);
                     write(&update.name, &attribute, &Value { node, value: update.value, remote })
                 };
-                updates.into_iter().filter_map(one).collect()
+                updates.into_iter().map(one).collect()
             }
             Ok(Some(Request::ClearFailure { resource, operation, node })) => {
                 let failures = self.failures_of(resource.as_deref(), operation.as_ref(), node.as_deref());
@@ -132,7 +132,7 @@ impl Attributes {
                     let remote = attribute.values.get(&node.to_lowercase()).is_some_and(|value| value.remote);
                     write(&name, attribute, &Value { node, value: None, remote })
                 };
-                failures.into_iter().filter_map(unset).collect()
+                failures.into_iter().map(unset).collect()
             }
             // A delay holds back the values of all nodes, so it requires permission to remove them.
             Ok(Some(Request::UpdateDelay { name, .. })) => {
@@ -140,7 +140,7 @@ impl Attributes {
                 attribute
                     .values
                     .values()
-                    .filter_map(|value| write(&name, attribute, &Value { value: None, ..value.clone() }))
+                    .map(|value| write(&name, attribute, &Value { value: None, ..value.clone() }))
                     .collect()
             }
             Ok(Some(Request::PeerRemove { node, .. })) => vec![erasure(&node)],
