@@ -152,6 +152,12 @@ class Debian12(Case):
         lab.must(3, f"{THEIRS} crm_resource --refresh -r service -N n3")
         lab.load(SERVICE.replace("interval=1s", "interval=2s"))
         self.move_and_fail(2, 1)
+        lab.load("primitive other ocf:pacemaker:Dummy params passwd=s3cret meta target-role=Stopped")
+        self.assertNotIn("s3cret", lab.must(3, f"{THEIRS} cibadmin -Q"))
+        self.assertIn("Permission denied", lab.run(3, f"{THEIRS} crm_attribute -n stonith-enabled -v false").stderr)
+        lab.must(3, f"{THEIRS} crm_attribute -t crm_config -s replication -n service_REPL_INFO -v n3")
+        lab.must(1, "crm resource meta n3 set remote-access full")
+        self.settle()
         large = "".join(f'<nvpair id="p{n}" name="p{n}" value="{"x" * 1000}"/>' for n in range(500))
         lab.must(3, f"{THEIRS} cibadmin -C -o crm_config -p",
                  f'<cluster_property_set id="large">{large}</cluster_property_set>')

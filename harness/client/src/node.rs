@@ -88,6 +88,7 @@ impl ClientError {
             ClientError::NotRunning { .. } | ClientError::Denied { .. } => Code::Enotconn,
             ClientError::Connection(error) if error.kind() == io::ErrorKind::WouldBlock => Code::Etime,
             ClientError::Connection(_) => Code::Ecomm,
+            ClientError::Refused(reason) if reason.starts_with(Code::Eacces.text()) => Code::Eacces,
             ClientError::Refused(_) => Code::Eopnotsupp,
         }
     }

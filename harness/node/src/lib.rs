@@ -108,6 +108,8 @@ pub use remote::{
 };
 pub use request::acl_view::Sight;
 pub use request::cleanup::Cleanup;
+#[doc(hidden)]
+pub use request::host_rights::{HostRights, restricted_hosts};
 pub use request::permissions::Asker;
 pub use request::{Reply, Request, RequestError, agent_writes};
 pub use ring::{Parcel, RingMember, RingOutput, Wish};

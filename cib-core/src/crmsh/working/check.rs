@@ -32,7 +32,7 @@ pub enum Checked {
 }
 
 /// Meta attributes of resources.
-const RESOURCE_META: [&str; 18] = [
+const RESOURCE_META: [&str; 19] = [
     "allow-migrate",
     "maintenance",
     "is-managed",
@@ -51,6 +51,7 @@ const RESOURCE_META: [&str; 18] = [
     "remote-port",
     "remote-addr",
     "remote-connect-timeout",
+    "remote-access",
 ];
 /// Further meta attributes of clones.
 const CLONE_META: [&str; 11] = [

@@ -1,5 +1,6 @@
 //! Answers tools, at once or when a later output of the node has the result.
 
+use super::host_questions::{self, Verdict};
 use super::ring_loop::{Command, Ring};
 use super::workers::Workers;
 use super::{Shelf, ToolRequest};
@@ -7,7 +8,7 @@ use crate::cluster::{Answer, AttributeRow, FencingRow, NodeReport, Request};
 use crate::control::{About, Question, Reply, Request::Cluster, TRY_AGAIN, line::refusal};
 use cib_core::cib::Request as CibRequest;
 use cib_core::xml::{Document, Limits};
-use harness_node::{Asker, Event, REMOTE_FORMAT, Reply as NodeReply, Request as NodeRequest, RequestError, Services};
+use harness_node::{Asker, Event, HostRights, REMOTE_FORMAT, Reply as NodeReply, Request as NodeRequest, RequestError, Services};
 use policy_core::coordinator::attributes::{Request as Change, Update};
 use policy_core::coordinator::controller::State;
 use std::collections::BTreeMap;
@@ -41,21 +42,44 @@ impl Answers {
     }
 
     /// Answers a tool at once, or when [`end`](Answers::end) gets the result. Questions about the ring are answered by
-    /// its own loop, and those that take long by a worker. A simulated node has no such `parts`.
-    pub(super) fn ask(&mut self, node: &mut Services, parts: Option<Parts<'_>>, now: Duration, incoming: ToolRequest) {
-        let ToolRequest { question, caller, reply } = incoming;
+    /// its own loop, and those that take long by a worker. A simulated node has no such `parts`. Returns the message
+    /// for the log if a remote host is refused, because Pacemaker's tools there cannot show it.
+    pub(super) fn ask(&mut self, node: &mut Services, parts: Option<Parts<'_>>, now: Duration, incoming: ToolRequest) -> Option<String> {
+        let ToolRequest { mut question, caller, host, reply } = incoming;
         self.waiting.retain(|_, reply| !reply.is_closed());
+        host.iter().for_each(|host| host_questions::name_host(host, &mut question));
+        let mut denial = None;
+        let when = match host.as_ref().and_then(|host| node.host_rights(host, &caller)) {
+            None => self.handle(node, parts.as_ref(), now, caller, question),
+            Some(rights) => {
+                // Tools read records in passing, and do without them.
+                let is_logged = !matches!(question, Question::Record { .. });
+                let is_format_1 = matches!(question, Question::Request(_));
+                match host_questions::judge(&rights, question) {
+                    Verdict::Ask(question) => {
+                        without_hidden(&rights, self.handle(node, parts.as_ref(), now, caller, question))
+                    }
+                    Verdict::Query(query) => When::Computed(Box::new(move || Reply::cluster(later(rights.query(*query))))),
+                    Verdict::Ended(result) => When::Now(Reply::cluster(later(NodeReply::Cib { result, output: None }))),
+                    Verdict::Refused => {
+                        denial = is_logged.then(|| rights.refusal());
+                        if is_format_1 { When::Now(refusal(rights.refusal())) } else { refused(rights.refusal()) }
+                    }
+                }
+            }
+        };
         // Sending fails if the tool has gone.
-        match (self.handle(node, parts.as_ref(), now, caller, question), parts) {
+        match (when, parts) {
             (When::Now(response), _) => drop(reply.send(response)),
             (When::Later(number), _) => drop(self.waiting.insert(number, reply)),
             (When::Computed(compute), Some(parts)) => parts.workers.act(move || drop(reply.send(compute()))),
             (When::Computed(compute), None) => drop(reply.send(compute())),
             (When::Ring(question, caller), Some(parts)) => {
-                parts.ring.send(Command::Ask(ToolRequest { question, caller, reply }))
+                parts.ring.send(Command::Ask(ToolRequest { question, caller, host, reply }))
             }
             (When::Ring(..), None) => drop(reply.send(refusal(SIMULATED))),
         }
+        denial
     }
 
     fn handle(
@@ -167,6 +191,13 @@ enum When {
     Later(u64),
     /// When the ring's loop has handled the question.
     Ring(Question, Asker),
+}
+
+fn without_hidden(rights: &HostRights, mut when: When) -> When {
+    if let When::Now(Reply::Answer(crate::control::Answer::Cluster(Answer::Attributes(rows)))) = &mut when {
+        rows.retain(|row| !row.value.as_ref().is_some_and(|value| rights.hides_attribute(&row.node, &row.name, value)));
+    }
+    when
 }
 
 fn accepted(result: Result<(), RequestError>) -> When {

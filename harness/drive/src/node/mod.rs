@@ -14,6 +14,7 @@ mod answers;
 mod device;
 mod disk;
 mod embedded;
+mod host_questions;
 mod journal;
 mod log_levels;
 mod pacemaker_clients;
@@ -651,10 +652,13 @@ impl<'g> Driver<'g> {
     }
 
     fn answer(&mut self, ask: ToolRequest) {
-        let Some(ask) = self.intercept_reload(ask).and_then(|ask| self.intercept_admin(ask)) else { return };
+        let local = |ask| self.intercept_reload(ask).and_then(|ask| self.intercept_admin(ask));
+        let Some(ask) = (if ask.host.is_some() { Some(ask) } else { Some(ask).and_then(local) }) else { return };
         let now = self.clock.now();
         let parts = Parts { ring: &self.ring, workers: &mut self.workers, paths: &self.beside.shelf };
-        self.answers.ask(&mut self.node, Some(parts), now, ask);
+        if let Some(refusal) = self.answers.ask(&mut self.node, Some(parts), now, ask) {
+            self.note_event(&NodeEvent::Attention(refusal));
+        }
         self.drain();
     }
 

@@ -189,7 +189,7 @@ impl Driver<'_> {
     /// Asks for a reload as a tool does. The answer is in the log.
     pub(super) fn reload_all(&mut self) {
         let (reply, _) = oneshot::channel();
-        self.answer(ToolRequest { question: Question::Request(Request::Reload), caller: Asker::default(), reply });
+        self.answer(ToolRequest { question: Question::Request(Request::Reload), caller: Asker::default(), host: None, reply });
     }
 
     /// The whole cluster reloads: this node reads its configuration, too.
@@ -205,10 +205,10 @@ impl Driver<'_> {
     pub(super) fn handle_reload_event(&mut self, event: ReloadEvent) {
         match event {
             ReloadEvent::Checked(Ok(()), ask) => {
-                let ToolRequest { question, caller, reply } = *ask;
+                let ToolRequest { question, caller, host, reply } = *ask;
                 self.reloads.tools.push(reply);
                 let (reply, _) = oneshot::channel();
-                self.ring.send(Command::Ask(ToolRequest { question, caller, reply }));
+                self.ring.send(Command::Ask(ToolRequest { question, caller, host, reply }));
             }
             ReloadEvent::Checked(Err(error), ask) => {
                 self.refuse(&error);

@@ -89,6 +89,8 @@ pub(crate) struct ToolRequest {
     pub(crate) question: Question,
     /// The user who asks.
     pub(crate) caller: Asker,
+    /// The remote host over whose connection the question has come.
+    pub(crate) host: Option<String>,
     pub(crate) reply: oneshot::Sender<Reply>,
 }
 
@@ -302,7 +304,7 @@ impl Tool {
         let (reply, replied) = oneshot::channel();
         // The node has ended. This is Corosync's error for "the library is not connected".
         const GONE: Reply = Reply::Answer(Answer::Error(2));
-        match self.requests.send(ToolRequest { question, caller: self.permissions.caller.clone(), reply }).await {
+        match self.requests.send(ToolRequest { question, caller: self.permissions.caller.clone(), host: None, reply }).await {
             Ok(()) => replied.await.unwrap_or(GONE),
             Err(_) => GONE,
         }

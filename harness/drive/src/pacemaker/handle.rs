@@ -19,6 +19,8 @@ pub(super) const RETRY: Duration = Duration::from_millis(50);
 pub(crate) struct NodeHandle {
     pub(crate) requests: mpsc::Sender<ToolRequest>,
     pub(crate) messages: mpsc::Sender<ToNode>,
+    /// The remote host on which the clients run.
+    pub(crate) host: Option<String>,
 }
 
 impl NodeHandle {
@@ -38,7 +40,7 @@ impl NodeHandle {
         let mut gone = std::pin::pin!(gone);
         loop {
             let (reply, replied) = oneshot::channel();
-            let ask = ToolRequest { question: question.clone(), caller: caller.clone(), reply };
+            let ask = ToolRequest { question: question.clone(), caller: caller.clone(), host: self.host.clone(), reply };
             self.requests.send(ask).await.map_err(ended)?;
             let reply = tokio::select! {
                 reply = replied => reply.map_err(ended)?,

@@ -51,7 +51,7 @@ struct Listener {
 impl Sockets {
     pub(crate) fn new(requests: mpsc::Sender<ToolRequest>) -> Sockets {
         let (sender, messages) = mpsc::channel(64);
-        Sockets { node: NodeHandle { requests, messages: sender }, messages, listeners: JoinSet::new() }
+        Sockets { node: NodeHandle { requests, messages: sender, host: None }, messages, listeners: JoinSet::new() }
     }
 
     /// Opens all sockets or none. Needs a tokio runtime.

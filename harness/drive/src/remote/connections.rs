@@ -234,12 +234,12 @@ async fn receive_all(
     }
 }
 
-/// Answers a tool on a remote host, as if it ran on a node of that name. Requests and answers of format 1 are sent
-/// without the frame of their line.
+/// Answers a tool on a remote host, as if it ran on a node of that name, but with the rights of that host. Requests
+/// and answers of format 1 are sent without the frame of their line.
 async fn answer(remote: &str, caller: Asker, text: &str, requests: &mpsc::Sender<ToolRequest>) -> String {
     let question = match serde_json::from_str(text) {
         Ok(Request::Leave) => return refused("a remote host cannot request to leave the cluster"),
-        Ok(request) => Question::cluster(of_host(remote, request)),
+        Ok(request) => Question::cluster(request),
         Err(_) => match line::question(text.as_bytes()) {
             Ok(Question::Request(_)) => return refused(NOT_UNDERSTOOD),
             Ok(Question::Errand { .. }) => return refused("Permission denied: only root on a member may do this"),
@@ -249,7 +249,7 @@ async fn answer(remote: &str, caller: Asker, text: &str, requests: &mpsc::Sender
         },
     };
     let (reply, replied) = oneshot::channel();
-    if requests.send(ToolRequest { question, caller, reply }).await.is_err() {
+    if requests.send(ToolRequest { question, caller, host: Some(remote.to_owned()), reply }).await.is_err() {
         return refused("the node has ended");
     }
     match replied.await {
@@ -261,14 +261,6 @@ async fn answer(remote: &str, caller: Asker, text: &str, requests: &mpsc::Sender
         Ok(Reply::Answer(_)) | Err(_) => refused("try again"),
         Ok(reply) => line::text(line::of_reply(reply)),
     }
-}
-
-/// A tool that names no node means the host that it runs on.
-fn of_host(remote: &str, mut request: Request) -> Request {
-    if let Request::SetAttribute { node: node @ None, .. } = &mut request {
-        *node = Some(remote.to_owned());
-    }
-    request
 }
 
 fn plain(answer: &Answer) -> String {

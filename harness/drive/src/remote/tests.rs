@@ -195,10 +195,10 @@ fn a_node_connects_and_a_host_that_leaves_asks_to_shut_down() {
         }
         assert!(matches!(event(&mut connections).await, RemoteEvent::Message(_)));
         end.send(()).unwrap();
-        let ToolRequest { question, reply, .. } = asked.recv().await.unwrap();
+        let ToolRequest { question, host, reply, .. } = asked.recv().await.unwrap();
         let Question::Request(control::Request::Cluster(request)) = question else { panic!() };
         let Request::SetAttribute { node, name, value, .. } = request else { panic!() };
-        assert_eq!((node.as_deref(), name.as_str()), (Some("r1"), "shutdown"));
+        assert_eq!((host.as_deref(), node, name.as_str()), (Some("r1"), None, "shutdown"));
         assert!(value.unwrap().parse::<u64>().unwrap() > 1_000_000_000);
         reply.send(Reply::Answer(control::Answer::Cluster(Answer::Accepted))).unwrap();
         // The cluster ends the connection, so the host has nothing left to wait for.

@@ -130,7 +130,12 @@ impl Machines {
         entry.map(|it| it.definition.holding(cx)).unwrap_or_default()
     }
 
-    /// The next change of that inventory to record.
+    /// The names of what may be active on a remote node.
+    pub(crate) fn active_on(&self, remote: &str) -> impl Iterator<Item = &str> {
+        self.remote.get(remote).into_iter().flat_map(|it| it.inventory.entries().keys()).map(|name| &**name)
+    }
+
+    /// The next change of this machine's inventory to record.
     pub(crate) fn poll_change(&mut self) -> Option<supervisor::Message> {
         supervisor::poll_change(&mut self.own.inventory)
     }

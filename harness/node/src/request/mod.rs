@@ -6,6 +6,7 @@ pub(crate) mod acl_view;
 pub mod agent_writes;
 pub(crate) mod cleanup;
 pub(crate) mod durability;
+pub(crate) mod host_rights;
 mod operation_history;
 pub(crate) mod permissions;
 mod session;

@@ -1,12 +1,12 @@
 //! Routes between the [`Connections`] to remote hosts, the controller and the driver.
 
 use super::Services;
-use crate::RemoteEvent;
 use crate::connections::{Connections, Output};
 use crate::context::Context;
 use crate::inventory::Observation;
 use crate::remote::{Introduction, Later, ToRemote};
 use crate::watchdog::check_for_remote;
+use crate::{Asker, HostRights, RemoteEvent};
 use policy_core::coordinator::controller::{AgentKey, RemoteInput};
 use std::time::Duration;
 
@@ -64,6 +64,12 @@ impl Services {
     pub(super) fn describe_here(&mut self, now: Duration, agent: &AgentKey) {
         let call = self.runs.describe(now, agent);
         self.output(crate::Output::Run(call));
+    }
+
+    /// The rights of a program on a remote host; `None` if they are those of a local one.
+    #[doc(hidden)]
+    pub fn host_rights(&self, host: &str, caller: &Asker) -> Option<HostRights> {
+        HostRights::of(self.replica.snapshot(), host, caller, self.machines.active_on(host))
     }
 
     /// The remote hosts that this node is connected to, by name, with their introductions; `None` until a host has

@@ -123,6 +123,7 @@ impl Client {
 fn code_of(answer: &Answer) -> i32 {
     match answer {
         Answer::Cib { code, .. } => *code,
+        Answer::Refused { reason } if reason.starts_with(Code::Eacces.text()) => Code::Eacces.legacy(),
         _ => Code::Einval.legacy(),
     }
 }

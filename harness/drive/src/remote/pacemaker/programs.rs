@@ -6,6 +6,7 @@ use crate::control::Question;
 use crate::pacemaker::codec::{Output, Service, Session, View};
 use crate::pacemaker::{NodeHandle, ToNode, ended, next_refresh};
 use crate::{priority, threads};
+use cib_core::acl::UNKNOWN_GROUPS;
 use cib_core::xml::{Document, Limits};
 use harness_node::Asker;
 use harness_node::pacemaker_remote::{FromProgram, IpcRequest, ToProgram};
@@ -43,6 +44,7 @@ struct Host {
 impl Programs {
     pub(super) fn new(remote: &str, node: NodeHandle) -> Programs {
         let (sender, answers) = mpsc::channel(QUEUE_CAPACITY);
+        let node = NodeHandle { host: Some(remote.to_owned()), ..node };
         let host = Host { name: remote.to_owned(), node, answers: sender };
         let permits = Arc::new(Semaphore::new(CONNECTIONS));
         Programs { host, sessions: BTreeMap::new(), permits, answers, shutdown: JoinSet::new() }
@@ -120,7 +122,8 @@ impl Host {
         mut requests: mpsc::Receiver<IpcRequest>,
     ) -> io::Result<()> {
         let Some(mut last) = requests.recv().await else { return Ok(()) };
-        let caller = Asker { user: Some(last.user.clone()), groups: Vec::new() };
+        // The daemon does not say which groups its user is in.
+        let caller = Asker { user: Some(last.user.clone()), groups: vec![UNKNOWN_GROUPS.to_owned()] };
         let mut is_request = true;
         loop {
             let (view, begun) = (self.view().await?, Instant::now());
