@@ -41,6 +41,7 @@ pub use {
     self::drive_supervised as drive_guarded,
     admin::{ConfFile, Rollback, is_private_file, read_file},
     device::DeviceSlot,
+    disk::secrets::Eraser,
     journal::Journal,
     records::{InputRow, Shelf},
     reloads::{Reader, Reread as Rereading},
@@ -338,6 +339,7 @@ impl<'g> Driver<'g> {
         }
         io.transport.flush();
         let directory = io.disk.path().display().to_string();
+        beside.shelf.eraser = Some(io.disk.erase_secrets(beside.shelf.inputs.clone()).map_err(DriveError::Sockets)?);
         let (member, services) = node.into_parts();
         let agents = io.control.as_ref().map_or_else(|| io.disk.path().join("agents"), Listener::agents_directory);
         let control_server = ControlServer::open(io.control).map_err(DriveError::Sockets)?;
@@ -633,6 +635,7 @@ impl<'g> Driver<'g> {
     fn written(&mut self, written: Written) {
         match written {
             Written::Stored => {
+                self.beside.shelf.eraser.iter().for_each(Eraser::wake);
                 if let Some(sequence) = self.feed(|node, now| node.handle_stored(now)) {
                     self.ring.send(Command::Stored(sequence));
                 }

@@ -1,6 +1,7 @@
 //! Reads the node's journal, saved inputs and configuration for tools and other nodes, in parts, by threads that may
 //! wait.
 
+use super::Eraser;
 use super::workers::Workers;
 use bzip2::Compression;
 use bzip2::write::BzEncoder;
@@ -26,6 +27,8 @@ pub struct Shelf {
     pub inputs: Option<PathBuf>,
     /// `corosync.conf`.
     pub conf: Option<PathBuf>,
+    /// Knows which secrets are erased. The driver sets it.
+    pub eraser: Option<Eraser>,
 }
 
 /// A saved input, as `inputs` lists it.
@@ -55,6 +58,7 @@ impl Shelf {
             ("events", _) => return none("journal"),
             ("inputs", Shelf { inputs: Some(directory), .. }) => inputs(directory, question),
             ("corosync.conf", Shelf { conf: Some(path), .. }) => text(&configuration(path), question.after),
+            (Eraser::RECORD, Shelf { eraser: Some(eraser), .. }) => text(&eraser.report(), question.after),
             ("system", _) => text(&system(), question.after),
             (name, Shelf { inputs: Some(directory), .. }) if is_input(name) => {
                 piece(&directory.join(format!("{name}.bz2")), question.after)
@@ -233,7 +237,7 @@ mod tests {
         fs::write(directory.path().join("secret"), "x").unwrap();
         fs::write(directory.path().join("conf"), "totem {\n  key: abc\n  version: 2\n}\n").unwrap();
         let place = |name: &str| Some(directory.path().join(name));
-        let paths = Shelf { inputs: place(""), conf: place("conf"), journal: None };
+        let paths = Shelf { inputs: place(""), conf: place("conf"), ..Shelf::default() };
         let read = |name: &str| paths.read(&RecordQuestion::new(name));
         assert_eq!(read("pe-warn-3").unwrap().content, b"x");
         for name in ["secret", "../secret", "pe-input-../secret", "pe-warn-", "events"] {

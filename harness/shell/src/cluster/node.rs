@@ -446,6 +446,7 @@ fn beside(arguments: &Arguments, conf: conf::Conf, logger: &Rc<RefCell<Logger>>)
             journal: Some(arguments.state_dir.join(JOURNAL)),
             inputs: Some(inputs_folder(arguments)),
             conf: Some(arguments.config.clone()),
+            ..Shelf::default()
         },
         inputs: inputs(arguments),
         manager: Manager::of_environment(),

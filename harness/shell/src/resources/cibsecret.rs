@@ -11,16 +11,22 @@ use crate::source::Source;
 use agents::process::Places;
 use cib_core::patch::digest::md5_hex;
 use cib_core::quoting::shell_path;
+use harness_client::NodeClient;
+use harness_client::history::{HistoryError, Period, read_record};
 use harness_client::playground::current;
+use harness_drive::node::Eraser;
 use harness_tool::file;
 use std::fs::{self, DirBuilder};
 use std::io::{self, Write};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
+use std::time::{Duration, Instant};
 
 /// The value in the configuration that refers to a secret.
 const SECRET: &str = "lrm://";
+/// How long the nodes may take to erase a value from their files.
+const ERASING: Duration = Duration::from_secs(600);
 const FAILED: u8 = 1;
 const NOT_INSTALLED: u8 = 5;
 const NOT_WRITTEN: u8 = 73;
@@ -199,7 +205,8 @@ impl Secrets<'_> {
 
     fn set(&mut self, secret @ (r, p): (&str, &str), value: &str) -> Result<(), Failure> {
         self.must_be_known(r)?;
-        if let Some(other) = self.configured(secret).filter(|known| known != SECRET && known != value) {
+        let plain = self.configured(secret).filter(|known| known != SECRET);
+        if let Some(other) = plain.as_ref().filter(|known| *known != value) {
             let text = format!("CIB value <{other}> different for {r} rsc parameter {p}; please delete it first");
             return Err(Failure::new(text, NOT_CONFIGURED));
         }
@@ -208,7 +215,40 @@ impl Secrets<'_> {
         written.map_err(|error| Failure::new(format!("{}: {error}", path.display()), NOT_WRITTEN))?;
         let peers = self.peers()?;
         self.copy(&peers, &[path.clone(), Self::sign(&path)])?;
-        self.configure(secret, Some(SECRET))
+        self.configure(secret, Some(SECRET))?;
+        self.await_erasure(secret, value, plain.is_some())
+    }
+
+    /// Waits until no member has the value in a file. Those that are absent erase it when they return.
+    fn await_erasure(&mut self, (r, p): (&str, &str), value: &str, was_plain: bool) -> Result<(), Failure> {
+        let source = Source::of(self.around, self.args.value("socket"));
+        let Some(live) = source.node().filter(|_| !self.alone()) else { return Ok(()) };
+        let failure = |error: &dyn ToString| Failure::new(error.to_string(), FAILED);
+        let cib = live.read().map_err(|error| failure(&error))?;
+        let pairs = cib.select("/cib/configuration/resources//instance_attributes/nvpair");
+        let pairs = pairs.iter().filter_map(|it| it.element()).filter(|&pair| cib.attr(pair, "name") == Some(p));
+        let (mut secrets, end) = (Vec::new(), Instant::now() + ERASING);
+        for (pair, owner) in pairs.filter_map(|pair| Some((pair, cib.id(cib.parent(cib.parent(pair)?)?)?))) {
+            match cib.attr(pair, "value") {
+                Some(SECRET) => secrets.push(format!("{owner}/{p}")),
+                Some(same) if same == value => self.output.info(&format!("{owner} still has this value as {p}")),
+                _ => {}
+            }
+        }
+        let mut problems = Vec::new();
+        for node in live.status().map_err(|error| failure(&error))?.online {
+            match erased_on(live, &node, &secrets, end) {
+                Ok(problem) => problems.extend(problem.map(|problem| format!("{node}: {problem}"))),
+                Err(error) if was_plain => problems.push(format!("{node}: {error}. It erases them once it runs this release")),
+                // The configuration did not have the value.
+                Err(_) => {}
+            }
+        }
+        if problems.is_empty() {
+            return Ok(());
+        }
+        let text = format!("{p} of {r} is a secret now, but earlier copies of the configuration may still have its value");
+        Err(failure(&format!("{text}:\n{}", problems.join("\n"))))
     }
 
     fn write(&self, path: &Path, value: &str) -> io::Result<()> {
@@ -274,11 +314,9 @@ impl Secrets<'_> {
         if peers.is_empty() {
             return Ok(());
         }
+        // The peers keep their secrets unless all can be read here.
+        let files = all_files(&self.folder).map_err(|error| Failure::new(format!("{}: {error}", self.folder.display()), NO_SUCH))?;
         self.order(&peers, &format!("rm -rf {}", shell_path(&self.folder)), None)?;
-        let folders = fs::read_dir(&self.folder).into_iter().flatten().flatten();
-        let files = folders.filter_map(|folder| fs::read_dir(folder.path()).ok()).flatten().flatten();
-        let mut files: Vec<PathBuf> = files.map(|file| file.path()).collect();
-        files.sort();
         self.copy(&peers, &files)
     }
 
@@ -329,6 +367,34 @@ impl Secrets<'_> {
         );
         Err(Failure::new(text, 1))
     }
+}
+
+/// Waits until a node has erased these secrets from its files. Returns why it has not.
+fn erased_on(live: &NodeClient, node: &str, secrets: &[String], end: Instant) -> Result<Option<String>, HistoryError> {
+    while Instant::now() < end {
+        let report = String::from_utf8_lossy(&read_record(live, node, Eraser::RECORD, Period::default())?).into_owned();
+        if let Some(reason) = report.strip_prefix(Eraser::FAILED) {
+            return Ok(Some(format!("{}. It keeps trying", reason.trim_end())));
+        }
+        if secrets.iter().all(|secret| report.lines().any(|line| line == secret)) {
+            return Ok(None);
+        }
+        std::thread::sleep(Duration::from_millis(200));
+    }
+    Ok(Some("it has not finished erasing it, and keeps trying".to_owned()))
+}
+
+/// The files of all secrets, each of which can be read.
+fn all_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let paths = |folder: &Path| fs::read_dir(folder)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>();
+    let mut files = Vec::new();
+    for resource in if folder.try_exists()? { paths(folder)? } else { Vec::new() } {
+        if !fs::metadata(&resource)?.is_file() {
+            files.extend(paths(&resource)?);
+        }
+    }
+    files.sort();
+    files.iter().try_for_each(|file| fs::read(file).map(drop)).map(|()| files)
 }
 
 fn answers(node: &str) -> bool {

@@ -21,7 +21,7 @@ use std::thread;
 use std::time::Duration;
 
 /// A subdirectory, because a state directory of format 1 may get no new files.
-const NOTES: &str = "mirror";
+pub(super) const NOTES: &str = "mirror";
 /// The digest of the copy. While the copy is replaced: the old and the new one, a line each.
 const NOTE: &str = "sha256";
 /// The path of the directory, while the state depends on the copy there: see [`super::Disk::require_mirror`].
@@ -38,6 +38,7 @@ const LAST: Duration = Duration::from_secs(2);
 /// Keeps the copy current.
 #[derive(Debug)]
 pub(super) struct Mirror {
+    pub(super) folder: PathBuf,
     wake: Option<mpsc::SyncSender<()>>,
     /// Closes when the thread has ended. The lock only keeps `Disk` `Sync`.
     ended: Mutex<mpsc::Receiver<()>>,
@@ -55,13 +56,13 @@ impl Mirror {
             Err(error) => log(&format!("{error}: the node starts with its own configuration")),
         }
         let (wake, woken) = mpsc::sync_channel(1);
-        let (running, ended) = mpsc::channel();
+        let ((running, ended), folder) = (mpsc::channel(), paths.folder.clone());
         threads::spawn("mirror", move || {
             crate::priority::ordinary();
             paths.follow(is_required, &woken, &log);
             drop(running);
         })?;
-        Ok(Mirror { wake: Some(wake), ended: Mutex::new(ended) })
+        Ok(Mirror { folder, wake: Some(wake), ended: Mutex::new(ended) })
     }
 
     /// The state directory has a new document and its signature.

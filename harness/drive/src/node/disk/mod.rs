@@ -7,6 +7,7 @@ mod format;
 mod mirror;
 mod numbers;
 pub mod restore;
+pub(super) mod secrets;
 pub(super) mod takeover;
 
 pub(crate) use failure::{describe, is_disk_failure};
@@ -211,6 +212,11 @@ impl Disk {
     /// Whether the last node in `directory` required its copy in `folder`, and all copies there are gone.
     pub fn is_mirror_removed(directory: &Path, folder: &Path) -> bool {
         Paths { state: directory.to_owned(), folder: folder.to_owned() }.is_removed()
+    }
+
+    /// Starts to erase secrets from the earlier copies of the configuration, and from the saved `inputs`.
+    pub(super) fn erase_secrets(&self, inputs: Option<PathBuf>) -> io::Result<secrets::Eraser> {
+        secrets::Eraser::start(&self.path, self.mirror.iter().map(|mirror| mirror.folder.clone()).chain(inputs))
     }
 
     /// Where it is.
