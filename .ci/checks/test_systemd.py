@@ -294,6 +294,20 @@ class Daemons(OnSystemd):
         self.lab.must(1, "crm resource stop logger")
         self.lab.until(lambda: not re.search(r"\d cat\n", self.ctl("status metronome") + "\n"), 30, "the sink ends")
 
+    def test_an_enabled_unit_is_refused_and_named(self) -> None:
+        lab = self.lab
+        self.boot({**packaged("metronome"), "db.service": SLEEPER}, {"sql.service": "db.service"})
+        self.ctl("start metronome")
+        lab.until(lab.online, 60, "the node is online")
+        lab.load(NO_FENCING)
+        wants = "/run/systemd/system/multi-user.target.wants"
+        enable = f"mkdir -p {wants} && ln -s ../db.service {wants}"
+        lab.must(1, enable)
+        refused = lab.run(1, "crm --force configure primitive db service:sql")
+        self.assertIn("systemctl disable --runtime db.service", refused.stdout + refused.stderr)
+        lab.must(1, f"rm {wants}/db.service && crm --force configure primitive db service:sql && {enable}")
+        lab.until(lambda: "sql.service is enabled on n1" in lab.must(1, "crm status"), 30, "the status names it")
+
     def test_the_supervisor_stops_units(self) -> None:
         self.boot({**packaged("metronome"), "db.service": SLOW + "Restart=always\n", "web@.service": SLEEPER},
                   {"sql.service": "db.service"})

@@ -27,6 +27,7 @@ mod check;
 mod child;
 pub mod descriptors;
 mod diagnosis;
+mod enabled;
 mod inherited;
 mod listing;
 mod local;

@@ -55,7 +55,8 @@ impl Rule {
     fn strict(doc: &Document, n: XmlNode) -> Rule {
         let (kind, path) = (kind(doc, n).unwrap_or(Kind::Deny), path(doc, n));
         let wider = || XPath::parse_for_acl(&without_predicates(path.as_deref()?)?).ok();
-        let otherwise = if kind == Kind::Deny { wider().map_or(Cover::Everything, Cover::Wider) } else { Cover::Nothing };
+        let otherwise =
+            if kind == Kind::Deny { wider().map_or(Cover::Everything, Cover::Wider) } else { Cover::Nothing };
         Rule { kind, xpath: path.and_then(|path| parse(kind, &path).ok()), otherwise }
     }
 

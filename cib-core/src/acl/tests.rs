@@ -1,7 +1,8 @@
 use super::*;
 use crate::cib::{Cib, Code, Holder, Operation, Request};
 
-const ON: &str = r#"<cluster_property_set id="o"><nvpair id="e" name="enable-acl" value="true"/></cluster_property_set>"#;
+const ON: &str =
+    r#"<cluster_property_set id="o"><nvpair id="e" name="enable-acl" value="true"/></cluster_property_set>"#;
 
 /// `guest` and `other` may write everything, and `guest` has the role `limits` as well.
 fn cib(options: &str, acls: &str) -> Cib {
@@ -123,6 +124,10 @@ fn access_control_is_on_if_its_property_may_be_true() {
     ];
     for (options, is_on, faults) in cases {
         let cib = cib(&options, r#"<acl_role id="limits"/>"#);
-        assert_eq!((accessible(&cib, "stranger", &[]).is_empty(), unreadable(&cib).len()), (is_on, faults), "{options}");
+        assert_eq!(
+            (accessible(&cib, "stranger", &[]).is_empty(), unreadable(&cib).len()),
+            (is_on, faults),
+            "{options}"
+        );
     }
 }

@@ -23,6 +23,7 @@ mod quorum;
 pub mod resource_agents;
 #[doc(hidden)]
 pub mod risks;
+mod units;
 
 pub use cleanup::cleanup_requests;
 pub use fencing::{fencing_event, fencing_history};

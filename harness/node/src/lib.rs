@@ -127,7 +127,8 @@ pub use work::{Done, Snapshot, Work};
 // Internals of the remote protocol, for `harness-drive` and the fuzz targets.
 #[doc(hidden)]
 pub use remote::{
-    hello as remote_hello, is_message_of_host, pacemaker as pacemaker_remote, transcript_in, transcript_message,
+    enabled_units_message, hello as remote_hello, is_message_of_host, pacemaker as pacemaker_remote, transcript_in,
+    transcript_message,
 };
 
 /// The newest format that this release knows, both for messages and for state directories.

@@ -111,6 +111,12 @@ impl Snapshot {
         self.stored.digest()
     }
 
+    /// The resources whose units must not be enabled.
+    #[doc(hidden)]
+    pub fn limited_units(&self) -> std::collections::BTreeSet<crate::risks::units::LimitedUnit> {
+        crate::risks::units::LimitedUnit::all(&self.stored, &self.options)
+    }
+
     /// The actions that the scheduler would order, as operation keys with nodes; empty if the cluster is as configured.
     pub fn wanted(self) -> Vec<String> {
         let stored = Arc::unwrap_or_clone(self.stored).into_document();

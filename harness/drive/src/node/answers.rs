@@ -8,7 +8,10 @@ use crate::cluster::{Answer, AttributeRow, FencingRow, NodeReport, Request};
 use crate::control::{About, Question, Reply, Request::Cluster, TRY_AGAIN, line::refusal};
 use cib_core::cib::Request as CibRequest;
 use cib_core::xml::{Document, Limits};
-use harness_node::{Asker, Event, HostRights, REMOTE_FORMAT, Reply as NodeReply, Request as NodeRequest, RequestError, Services};
+use harness_node::risks::units;
+use harness_node::{
+    Asker, Event, HostRights, REMOTE_FORMAT, Reply as NodeReply, Request as NodeRequest, RequestError, Services,
+};
 use policy_core::coordinator::attributes::{Request as Change, Update};
 use policy_core::coordinator::controller::State;
 use std::collections::BTreeMap;
@@ -44,7 +47,13 @@ impl Answers {
     /// Answers a tool at once, or when [`end`](Answers::end) gets the result. Questions about the ring are answered by
     /// its own loop, and those that take long by a worker. A simulated node has no such `parts`. Returns the message
     /// for the log if a remote host is refused, because Pacemaker's tools there cannot show it.
-    pub(super) fn ask(&mut self, node: &mut Services, parts: Option<Parts<'_>>, now: Duration, incoming: ToolRequest) -> Option<String> {
+    pub(super) fn ask(
+        &mut self,
+        node: &mut Services,
+        parts: Option<Parts<'_>>,
+        now: Duration,
+        incoming: ToolRequest,
+    ) -> Option<String> {
         let ToolRequest { mut question, caller, host, reply } = incoming;
         self.waiting.retain(|_, reply| !reply.is_closed());
         host.iter().for_each(|host| host_questions::name_host(host, &mut question));
@@ -59,7 +68,9 @@ impl Answers {
                     Verdict::Ask(question) => {
                         without_hidden(&rights, self.handle(node, parts.as_ref(), now, caller, question))
                     }
-                    Verdict::Query(query) => When::Computed(Box::new(move || Reply::cluster(later(rights.query(*query))))),
+                    Verdict::Query(query) => {
+                        When::Computed(Box::new(move || Reply::cluster(later(rights.query(*query)))))
+                    }
                     Verdict::Ended(result) => When::Now(Reply::cluster(later(NodeReply::Cib { result, output: None }))),
                     Verdict::Refused => {
                         denial = is_logged.then(|| rights.refusal());
@@ -136,7 +147,7 @@ impl Answers {
                 Ok(None) => When::Later(self.last),
                 Err(error) => refused(error),
             },
-            Question::Record { .. } if !node.sight(&caller).shows_all() => {
+            Question::Record { question, .. } if question.name != units::RECORD && !node.sight(&caller).shows_all() => {
                 refused("Permission denied: only users who may read the whole configuration can see the history")
             }
             Question::Record { node: of, question } => {

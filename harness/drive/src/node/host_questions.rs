@@ -36,7 +36,8 @@ pub(super) fn name_host(host: &str, question: &mut Question) {
 
 /// Refuses all that is not listed.
 pub(super) fn judge(rights: &HostRights, question: Question) -> Verdict {
-    let may_clean_up = |resource: &Option<String>, node: &Option<String>| rights.may_clean_up(resource.as_deref(), node.as_deref());
+    let may_clean_up =
+        |resource: &Option<String>, node: &Option<String>| rights.may_clean_up(resource.as_deref(), node.as_deref());
     let may_update = |node: &Option<String>, name: &str, delay_ms, private| {
         let update = Update { node: node.clone(), delay_ms, private, ..Update::new(name, None, "") };
         rights.may_change_attributes(&Change::Update(vec![update]))

@@ -14,6 +14,7 @@ mod answers;
 mod device;
 mod disk;
 mod embedded;
+pub(crate) mod enabled_units;
 mod host_questions;
 mod journal;
 mod log_levels;
@@ -293,6 +294,7 @@ struct Driver<'g> {
     remotes: Connections,
     answers: Answers,
     reading: Reading,
+    units: enabled_units::EnabledUnits,
     /// When to measure the machine's load next.
     next_load: Duration,
     /// The process id of each agent.
@@ -346,6 +348,7 @@ impl<'g> Driver<'g> {
         let (notices, config) = (io.transport.divert(notices::PREFIX), io.desk.config().clone());
         let ring =
             Ring::start(member, io.clock, io.transport, io.desk, control_server.events(), beside.local_sockets).await;
+        beside.shelf.units = Some(enabled_units::UnitSource::new(services.name(), &io.places));
         let (mut runner, ends) = Runner::new(io.places);
         runner.record_in(agents);
         let processes = runner.report_processes();
@@ -375,6 +378,7 @@ impl<'g> Driver<'g> {
             handshake: Handshake::default(),
             answers: Answers::default(),
             reading: Reading::default(),
+            units: Default::default(),
             next_load: Duration::ZERO,
             processes,
             notices,
@@ -419,7 +423,7 @@ impl<'g> Driver<'g> {
             let sbd = self.supervision.sbd.as_ref().map(Sbd::due);
             let due =
                 [self.node.poll_timeout(), watchdog, sbd, manager, native, self.units_due()].into_iter().flatten();
-            let due = due.fold(self.next_load, Duration::min);
+            let due = due.chain(self.units.due).fold(self.next_load, Duration::min);
             let due = self.clock.instant(due);
             tokio::select! {
                 said = self.ring.next() => self.handle_ring_event(said),
@@ -437,6 +441,7 @@ impl<'g> Driver<'g> {
                 Some((wanted, found)) = self.reading.next() => {
                     self.feed(|node, now| node.give_record(now, &wanted, found.map_err(|error| error.to_string())));
                 }
+                Some(problems) = self.units.next() => self.feed(|node, now| node.report_enabled_units(now, &problems)),
                 done = self.workers.next() => if let Some(done) = done {
                     self.feed(|node, now| node.handle_done(now, done));
                 },
@@ -460,6 +465,7 @@ impl<'g> Driver<'g> {
             }
             self.node.serve_agents(self.clock.now(), &mut self.beside.native);
             self.measure_load();
+            self.look_for_enabled_units();
             self.tell_calendar();
             self.feed_watchdog();
             self.watch_sbd();

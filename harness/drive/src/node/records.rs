@@ -2,6 +2,7 @@
 //! wait.
 
 use super::Eraser;
+use super::enabled_units::UnitSource;
 use super::workers::Workers;
 use bzip2::Compression;
 use bzip2::write::BzEncoder;
@@ -29,6 +30,8 @@ pub struct Shelf {
     pub conf: Option<PathBuf>,
     /// Knows which secrets are erased. The driver sets it.
     pub eraser: Option<Eraser>,
+    /// Finds enabled units. The driver sets it.
+    pub units: Option<UnitSource>,
 }
 
 /// A saved input, as `inputs` lists it.
@@ -59,6 +62,9 @@ impl Shelf {
             ("inputs", Shelf { inputs: Some(directory), .. }) => inputs(directory, question),
             ("corosync.conf", Shelf { conf: Some(path), .. }) => text(&configuration(path), question.after),
             (Eraser::RECORD, Shelf { eraser: Some(eraser), .. }) => text(&eraser.report(), question.after),
+            (harness_node::risks::units::RECORD, Shelf { units: Some(units), .. }) => {
+                text(&serde_json::to_string(&units.read()).expect("texts"), question.after)
+            }
             ("system", _) => text(&system(), question.after),
             (name, Shelf { inputs: Some(directory), .. }) if is_input(name) => {
                 piece(&directory.join(format!("{name}.bz2")), question.after)

@@ -189,7 +189,12 @@ impl Driver<'_> {
     /// Asks for a reload as a tool does. The answer is in the log.
     pub(super) fn reload_all(&mut self) {
         let (reply, _) = oneshot::channel();
-        self.answer(ToolRequest { question: Question::Request(Request::Reload), caller: Asker::default(), host: None, reply });
+        self.answer(ToolRequest {
+            question: Question::Request(Request::Reload),
+            caller: Asker::default(),
+            host: None,
+            reply,
+        });
     }
 
     /// The whole cluster reloads: this node reads its configuration, too.

@@ -25,7 +25,9 @@ impl Responder {
         self.reply = Some(replied);
         let caller = Asker { user: Some("root".to_owned()), groups: Vec::new() };
         match line::question(line) {
-            Ok(question) => drop(self.answers.ask(node, None, now, ToolRequest { question, caller, host: None, reply })),
+            Ok(question) => {
+                drop(self.answers.ask(node, None, now, ToolRequest { question, caller, host: None, reply }))
+            }
             Err(refusal) => drop(reply.send(refusal)),
         }
     }

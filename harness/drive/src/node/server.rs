@@ -304,7 +304,11 @@ impl Tool {
         let (reply, replied) = oneshot::channel();
         // The node has ended. This is Corosync's error for "the library is not connected".
         const GONE: Reply = Reply::Answer(Answer::Error(2));
-        match self.requests.send(ToolRequest { question, caller: self.permissions.caller.clone(), host: None, reply }).await {
+        match self
+            .requests
+            .send(ToolRequest { question, caller: self.permissions.caller.clone(), host: None, reply })
+            .await
+        {
             Ok(()) => replied.await.unwrap_or(GONE),
             Err(_) => GONE,
         }

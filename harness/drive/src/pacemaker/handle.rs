@@ -40,7 +40,8 @@ impl NodeHandle {
         let mut gone = std::pin::pin!(gone);
         loop {
             let (reply, replied) = oneshot::channel();
-            let ask = ToolRequest { question: question.clone(), caller: caller.clone(), host: self.host.clone(), reply };
+            let ask =
+                ToolRequest { question: question.clone(), caller: caller.clone(), host: self.host.clone(), reply };
             self.requests.send(ask).await.map_err(ended)?;
             let reply = tokio::select! {
                 reply = replied => reply.map_err(ended)?,

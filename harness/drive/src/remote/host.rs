@@ -108,11 +108,14 @@ struct Host {
     next: u64,
     /// Whether the host is moving its resources away.
     leaving: bool,
+    places: Places,
+    /// The enabled units that were last sent, and over which connection.
+    told_units: Option<(ConnectionId, BTreeMap<String, String>)>,
 }
 
 impl Host {
     fn new(io: HostAdapters) -> io::Result<Host> {
-        let (mut runner, ends) = Runner::new(io.places);
+        let (mut runner, ends) = Runner::new(io.places.clone());
         io.control.iter().for_each(|control| runner.record_in(control.agents_directory()));
         let (tell, heard) = mpsc::channel(QUEUE_CAPACITY);
         let accepting = tokio::spawn(accept(TcpListener::from_std(io.listener)?, io.key, tell)).abort_handle();
@@ -133,6 +136,8 @@ impl Host {
             asked: BTreeMap::new(),
             next: 1,
             leaving: false,
+            places: io.places,
+            told_units: None,
         })
     }
 
@@ -161,7 +166,10 @@ impl Host {
         self.write_record(|record| record.claim(None));
         self.adopt_orphans();
         self.note("waiting for a node of the cluster");
+        let mut units = tokio::time::interval(crate::node::enabled_units::INTERVAL);
+        units.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
+            let served = self.executor.serving();
             let due = self.executor.poll_timeout().map(|at| self.clock.instant(at));
             tokio::select! {
                 Some((connection, heard)) = self.heard.recv() => self.heard(connection, heard),
@@ -173,6 +181,7 @@ impl Host {
                     self.stop = None;
                     self.leave();
                 }
+                _ = units.tick() => self.tell_enabled_units(),
                 () = &mut self.abandon => break,
             }
             let now = self.clock.now();
@@ -180,12 +189,26 @@ impl Host {
                 self.executor.handle_timeout(now);
             }
             self.drain();
+            if self.executor.serving() != served {
+                self.tell_enabled_units();
+            }
             if self.leaving && self.executor.serving().is_none() {
                 break;
             }
         }
         self.accepting.abort();
         self.note("has ended");
+    }
+
+    fn tell_enabled_units(&mut self) {
+        let Some((id, to)) = self.executor.serving().and_then(|id| Some((id, self.connections.get(&id)?))) else {
+            return;
+        };
+        let (units, told) = (self.places.enabled_units(), self.told_units.as_ref().filter(|(over, _)| *over == id));
+        let is_new = told.map_or(!units.is_empty(), |(_, told)| *told != units);
+        if is_new && to.try_send(Frame::Message(harness_node::enabled_units_message(units.clone()).to_vec())).is_ok() {
+            self.told_units = Some((id, units));
+        }
     }
 
     /// Asks the cluster to stop everything that runs here, like a cluster node that shuts down [CT-7.1].

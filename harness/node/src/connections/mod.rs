@@ -4,9 +4,11 @@
 use crate::inventory::Resource;
 use crate::outbox::Outbox;
 use crate::remote::{FromRemote, Introduction, Later, ToRemote, Unread, decode, encode, pacemaker};
+use crate::risks::units::ByMachine;
 use crate::{NodeEvent, RemoteEvent, RemoteOutput};
 use policy_core::coordinator::controller::{AgentKey, AgentMeta, Operation, RemoteCommand, RemoteInput, Report};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// The maximum number of kinds of unreadable messages that are logged for one host.
 const MAX_KINDS: usize = 32;
@@ -19,6 +21,7 @@ pub(crate) struct Connections {
     taking_over: BTreeSet<String>,
     /// Agents that were asked for their meta-data over a connection.
     described_by: Vec<(String, AgentKey)>,
+    enabled_units: Arc<ByMachine>,
     outbox: Outbox<Output>,
 }
 
@@ -63,6 +66,10 @@ impl Connections {
     /// The connected hosts with their introductions; `None` until a host has sent one.
     pub(crate) fn hosts(&self) -> impl Iterator<Item = (&str, Option<&Introduction>)> {
         self.hosts.iter().map(|(name, host)| (name.as_str(), host.introduction.as_ref()))
+    }
+
+    pub(crate) fn enabled_units(&self) -> &Arc<ByMachine> {
+        &self.enabled_units
     }
 
     pub(crate) fn contains(&self, remote: &str) -> bool {
@@ -131,6 +138,9 @@ impl Connections {
                 Ok(Later::Transcript(_)) => {}
                 Ok(Later::Inventory(all)) => self.hosts.entry(remote.to_owned()).or_default().inventory = Some(all),
                 Ok(Later::IncompleteInventory) => self.hosts.entry(remote.to_owned()).or_default().is_incomplete = true,
+                Ok(Later::EnabledUnits(all)) => {
+                    _ = Arc::make_mut(&mut self.enabled_units).insert(remote.to_owned(), all)
+                }
                 Ok(Later::CheckWatchdog(_) | Later::Entry(..)) => {}
                 Err(unread) => self.report_unreadable(remote, unread),
             },
@@ -182,6 +192,7 @@ impl Connections {
     /// A connection is gone: requests that went over it will not be answered.
     fn forget(&mut self, remote: &str) {
         self.hosts.remove(remote);
+        Arc::make_mut(&mut self.enabled_units).remove(remote);
         self.outbox.push(Output::Disconnected);
         for (_, agent) in self.described_by.extract_if(.., |(by, _)| by == remote) {
             self.outbox.push(Output::Agent(agent, None));

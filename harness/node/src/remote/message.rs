@@ -81,6 +81,8 @@ pub(crate) enum Later {
     IncompleteInventory,
     /// To a host: an entry of its inventory begins or ends without an operation there. The body is JSON.
     Entry(String, Option<Resource>),
+    /// From a host: its enabled systemd units, whenever they change. The body is JSON.
+    EnabledUnits(std::collections::BTreeMap<String, String>),
 }
 
 /// The program at one end of the connection between a cluster node and a remote host.
@@ -125,6 +127,7 @@ impl Later {
             Later::Transcript(transcript) => json("transcript", transcript),
             Later::Inventory(resources) => json("inventory", resources),
             Later::IncompleteInventory => Named { kind: "incomplete-inventory".to_owned(), body: Vec::new() },
+            Later::EnabledUnits(units) => json("enabled-units", units),
             Later::Entry(name, resource) => json("entry", &(name, resource)),
         }
     }
@@ -146,6 +149,7 @@ impl Later {
             "inventory" => serde_json::from_slice(body).map(Later::Inventory).map_err(|_| Unread::Cut),
             "incomplete-inventory" => Ok(Later::IncompleteInventory),
             "entry" => serde_json::from_slice(body).map(|(name, it)| Later::Entry(name, it)).map_err(|_| Unread::Cut),
+            "enabled-units" => serde_json::from_slice(body).map(Later::EnabledUnits).map_err(|_| Unread::Cut),
             "check-watchdog" => field(&mut body)?.map(Later::CheckWatchdog).ok_or(Unread::Cut),
             kind => Err(Unread::Kind(kind.escape_debug().take(MAX_NAME_LEN).collect())),
         }

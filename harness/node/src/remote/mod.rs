@@ -70,6 +70,11 @@ pub fn transcript_message(transcript: Transcript) -> Bytes {
     encode(&FromRemote::Later(Later::Transcript(transcript.into()).encode()))
 }
 
+/// The message by which a host tells the node its enabled systemd units.
+pub fn enabled_units_message(units: BTreeMap<String, String>) -> Bytes {
+    encode(&FromRemote::Later(Later::EnabledUnits(units).encode()))
+}
+
 /// The transcript in a message of a remote host, if it is one.
 pub fn transcript_in(message: &[u8]) -> Option<Transcript> {
     let Ok(FromRemote::Later(named)) = decode(message) else { return None };
@@ -257,7 +262,8 @@ impl RemoteExecutor {
                     | Later::ToleratedTimeout(_)
                     | Later::CheckWatchdog(_)
                     | Later::Inventory(_)
-                    | Later::IncompleteInventory,
+                    | Later::IncompleteInventory
+                    | Later::EnabledUnits(_),
                 ) => {}
                 Err(unread) => self.report_unreadable(unread),
             },

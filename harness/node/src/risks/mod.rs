@@ -4,6 +4,7 @@
 mod acls;
 mod faults;
 pub(crate) mod unfenceable;
+pub mod units;
 mod votes;
 
 pub use faults::Fault;

@@ -66,6 +66,12 @@ impl Services {
         self.output(crate::Output::Run(call));
     }
 
+    /// The enabled units of the connected hosts. A change gives another pointer than one that the caller has kept.
+    #[doc(hidden)]
+    pub fn enabled_units_of_hosts(&self) -> &std::sync::Arc<crate::risks::units::ByMachine> {
+        self.connections.enabled_units()
+    }
+
     /// The rights of a program on a remote host; `None` if they are those of a local one.
     #[doc(hidden)]
     pub fn host_rights(&self, host: &str, caller: &Asker) -> Option<HostRights> {

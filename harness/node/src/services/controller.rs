@@ -110,6 +110,17 @@ impl Services {
         }
     }
 
+    /// Has the status show these problems with enabled units, instead of the last ones.
+    #[doc(hidden)]
+    pub fn report_enabled_units(&mut self, now: Duration, problems: &[String]) {
+        let text = Some(problems.join("; ")).filter(|text| !text.is_empty());
+        if self.problems.set(policy_core::display::report::ENABLED_UNITS, text.as_deref()) {
+            problems.iter().for_each(|problem| self.call_attention(problem));
+            self.announce_problems(now);
+            self.pump(now);
+        }
+    }
+
     pub(super) fn announce_problems(&mut self, now: Duration) {
         for request in self.problems.announce(&context!(self, now)) {
             self.announce_attribute(now, request);

@@ -239,7 +239,9 @@ impl Secrets<'_> {
         for node in live.status().map_err(|error| failure(&error))?.online {
             match erased_on(live, &node, &secrets, end) {
                 Ok(problem) => problems.extend(problem.map(|problem| format!("{node}: {problem}"))),
-                Err(error) if was_plain => problems.push(format!("{node}: {error}. It erases them once it runs this release")),
+                Err(error) if was_plain => {
+                    problems.push(format!("{node}: {error}. It erases them once it runs this release"))
+                }
                 // The configuration did not have the value.
                 Err(_) => {}
             }
@@ -247,7 +249,8 @@ impl Secrets<'_> {
         if problems.is_empty() {
             return Ok(());
         }
-        let text = format!("{p} of {r} is a secret now, but earlier copies of the configuration may still have its value");
+        let text =
+            format!("{p} of {r} is a secret now, but earlier copies of the configuration may still have its value");
         Err(failure(&format!("{text}:\n{}", problems.join("\n"))))
     }
 
@@ -315,7 +318,8 @@ impl Secrets<'_> {
             return Ok(());
         }
         // The peers keep their secrets unless all can be read here.
-        let files = all_files(&self.folder).map_err(|error| Failure::new(format!("{}: {error}", self.folder.display()), NO_SUCH))?;
+        let files = all_files(&self.folder)
+            .map_err(|error| Failure::new(format!("{}: {error}", self.folder.display()), NO_SUCH))?;
         self.order(&peers, &format!("rm -rf {}", shell_path(&self.folder)), None)?;
         self.copy(&peers, &files)
     }

@@ -25,6 +25,10 @@ pub const BAD_PATH: &str = "bad-paths";
 #[doc(hidden)]
 pub const WATCHDOG_INEFFECTIVE: &str = "watchdog-ineffective";
 
+/// The node attribute that names the resources whose systemd units are enabled there, with "; " between them.
+#[doc(hidden)]
+pub const ENABLED_UNITS: &str = "enabled-units";
+
 /// Writes a section for each kind of problem. What several nodes report is listed once.
 pub(super) fn sections(m: &Model, view: View<'_>, printed: &mut bool, report: &mut Report) {
     let online = || view.nodes(m).into_iter().filter(|&n| m[n].online());
@@ -33,6 +37,9 @@ pub(super) fn sections(m: &Model, view: View<'_>, printed: &mut bool, report: &m
 
     let differences = online().filter_map(|n| m.attribute(n, CONFIGURATION_DIFFERS)).flat_map(|all| all.split("; "));
     report.section("Different Configurations (corosync.conf)", BTreeSet::from_iter(differences), printed);
+
+    let units = online().filter_map(|n| m.attribute(n, ENABLED_UNITS)).flat_map(|all| all.split("; "));
+    report.section("Enabled Units", units, printed);
 
     let discarded = |n| {
         let (node, files) = (m.node_name(n), m.attribute(n, DISCARDED)?);

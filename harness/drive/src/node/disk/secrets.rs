@@ -55,7 +55,9 @@ impl Eraser {
                 let is_idle = report.is_empty() && files.secrets.stashed.is_empty();
                 *shared.lock().unwrap_or_else(PoisonError::into_inner) = report;
                 std::thread::sleep(PAUSE);
-                if woken.recv_timeout(if is_idle { Duration::MAX } else { INTERVAL }) == Err(RecvTimeoutError::Disconnected) {
+                if woken.recv_timeout(if is_idle { Duration::MAX } else { INTERVAL })
+                    == Err(RecvTimeoutError::Disconnected)
+                {
                     return;
                 }
             }
@@ -104,7 +106,9 @@ impl Secrets {
     /// Returns whether `cib` had any.
     fn erase_in(&mut self, cib: &mut Document) -> bool {
         let mut has_erased = false;
-        for (pair, parameter) in parameters(cib).into_iter().filter(|(_, it)| it.2 != SECRET && !self.plain.contains(it)) {
+        for (pair, parameter) in
+            parameters(cib).into_iter().filter(|(_, it)| it.2 != SECRET && !self.plain.contains(it))
+        {
             let (owner, name, value) = parameter;
             let is_copy = self.values.contains(&value) && self.stashed.iter().any(|(_, stashed)| *stashed == name);
             if is_copy || self.stashed.contains(&(owner, name)) {
@@ -147,7 +151,8 @@ impl Files {
             return Ok(());
         }
         let text = content(&path)?.unwrap_or_default();
-        let cib = String::from_utf8_lossy(&text).contains(SECRET).then(|| Document::parse_bytes(&text, &Limits::file()));
+        let cib =
+            String::from_utf8_lossy(&text).contains(SECRET).then(|| Document::parse_bytes(&text, &Limits::file()));
         let all = cib.transpose().map_err(io::Error::other)?.as_ref().map(parameters).unwrap_or_default();
         let (stashed, plain): (BTreeSet<_>, _) = all.into_iter().map(|(_, it)| it).partition(|it| it.2 == SECRET);
         let stashed = stashed.into_iter().map(|(owner, name, _)| (owner, name)).collect();
@@ -181,7 +186,8 @@ impl Files {
     /// Whether a file has the value of a secret. It is parsed only if it is no copy of the stored configuration.
     fn has_secret(&self, path: &Path) -> bool {
         let differs = |text: &Vec<u8>| fs::read(self.directories[0].join(FILE)).ok().as_ref() != Some(text);
-        let cib = fs::read(path).ok().filter(differs).and_then(|text| Document::parse_bytes(&text, &Limits::file()).ok());
+        let cib =
+            fs::read(path).ok().filter(differs).and_then(|text| Document::parse_bytes(&text, &Limits::file()).ok());
         cib.is_some_and(|mut cib| self.secrets.clone().erase_in(&mut cib))
     }
 
@@ -221,7 +227,8 @@ fn at(path: &Path, error: &io::Error) -> io::Error {
 }
 
 fn is_copy(name: &str) -> bool {
-    COPIES.iter().any(|prefix| name.starts_with(prefix)) && [".raw", ".xml", ".bz2"].iter().any(|end| name.ends_with(end))
+    COPIES.iter().any(|prefix| name.starts_with(prefix))
+        && [".raw", ".xml", ".bz2"].iter().any(|end| name.ends_with(end))
 }
 
 /// Rewrites a file that has secrets. It keeps its owner and time, and its signature stays right, or wrong.
@@ -266,7 +273,8 @@ fn erase_in_file(path: &Path, metadata: &Metadata, secrets: &mut Secrets) -> io:
         replacement.file().set_modified(metadata.modified()?)?;
         harness_file::sync(replacement.file()).map(|()| replacement)
     };
-    let (file, signature) = (prepare(path, &new)?, signature.map(|it| prepare(&signature_path, it.as_bytes())).transpose()?);
+    let (file, signature) =
+        (prepare(path, &new)?, signature.map(|it| prepare(&signature_path, it.as_bytes())).transpose()?);
     // The series may have come round to this name in the meantime.
     if stamp(&fs::symlink_metadata(path)?) != stamp(metadata) {
         return Ok(());

@@ -54,7 +54,8 @@ pub(super) fn granting_command(id: &str) -> String {
 
 /// The remote hosts, guests and bundles of a CIB that have restricted rights, each with the command that gives it all.
 pub fn restricted_hosts(cib: &Document) -> Vec<(String, String)> {
-    let providers = resources(cib).filter(|&n| is_connection(cib, n) || has_replicas(cib, n) || guest(cib, n).is_some());
+    let providers =
+        resources(cib).filter(|&n| is_connection(cib, n) || has_replicas(cib, n) || guest(cib, n).is_some());
     let restricted = providers.filter(|&n| !has_full_access(cib, n));
     restricted.filter_map(|n| Some((guest(cib, n).or(cib.id(n))?.to_owned(), granting_command(cib.id(n)?)))).collect()
 }

@@ -65,7 +65,11 @@ fn with_history<'d>(cib: &'d Document, host: &str) -> impl Iterator<Item = &'d s
     };
     let state = states(cib).find(|&state| cib.attr(state, "uname") == Some(host));
     let histories = state.and_then(|it| cib.path(it, &["lrm", "lrm_resources"])).map(|all| cib.children(all));
-    histories.into_iter().flatten().filter(move |&it| cib.children(it).any(|op| is_more(&op))).filter_map(|it| cib.id(it))
+    histories
+        .into_iter()
+        .flatten()
+        .filter(move |&it| cib.children(it).any(|op| is_more(&op)))
+        .filter_map(|it| cib.id(it))
 }
 
 impl HostRights {
@@ -116,8 +120,10 @@ impl HostRights {
     fn is_of_own_resource(&self, name: &str) -> bool {
         let is_boundary = |c: Option<char>| c.is_none_or(|c| "-_:#".contains(c));
         let rest = PREFIXES.iter().find_map(|prefix| name.strip_prefix(prefix));
-        let begins = |id: &&String| rest.unwrap_or(name).strip_prefix(*id).is_some_and(|it| is_boundary(it.chars().next()));
-        let ends = |id: &&String| rest.is_none() && name.strip_suffix(*id).is_some_and(|it| is_boundary(it.chars().last()));
+        let begins =
+            |id: &&String| rest.unwrap_or(name).strip_prefix(*id).is_some_and(|it| is_boundary(it.chars().next()));
+        let ends =
+            |id: &&String| rest.is_none() && name.strip_suffix(*id).is_some_and(|it| is_boundary(it.chars().last()));
         let first = self.resources.iter().filter(begins).max_by_key(|id| id.len());
         let named = first.or_else(|| self.resources.iter().filter(ends).max_by_key(|id| id.len()));
         named.is_some_and(|id| self.own.contains(id))

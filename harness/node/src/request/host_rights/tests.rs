@@ -147,7 +147,8 @@ fn a_host_changes_its_own_attributes_and_those_of_its_resources() {
 
 #[test]
 fn the_command_of_the_refusal_gives_that_host_all_rights() {
-    let bundle = r#"xml <bundle id="box"><podman image="i"/><primitive id="in" class="ocf" provider="p" type="t"/></bundle>"#;
+    let bundle =
+        r#"xml <bundle id="box"><podman image="i"/><primitive id="in" class="ocf" provider="p" type="t"/></bundle>"#;
     let mut doc = cib(bundle).into_document();
     for (left, host) in ["box-0", "guest", "far"].into_iter().enumerate().rev() {
         let rights = |doc: &Document| {

@@ -48,7 +48,8 @@ impl HostRights {
         };
         let (name, value) = (cib.attr(n, "name").unwrap_or_default(), cib.attr(n, attribute)?);
         let owner = with_ancestors(cib, n).find(|&it| is_resource(cib, it));
-        let mut within = with_ancestors(cib, n).take_while(|&it| owner.is_none_or(|owner| cib.parent(owner) != Some(it)));
+        let mut within =
+            with_ancestors(cib, n).take_while(|&it| owner.is_none_or(|owner| cib.parent(owner) != Some(it)));
         if within.any(|it| cib.id(it).is_some_and(|id| readable.contains(id))) && node_of(cib, n).is_none() {
             return None;
         }
