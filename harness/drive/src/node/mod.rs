@@ -523,13 +523,15 @@ impl<'g> Driver<'g> {
         result
     }
 
-    /// Tells the node the load of its machine, at intervals. If it cannot be read, the machine counts as idle.
+    /// Tells the node the load of its machine, at intervals. If it cannot be read, the machine counts as idle. The
+    /// record of active resources is compacted as often.
     fn measure_load(&mut self) {
         let now = self.clock.now();
         if now < self.next_load {
             return;
         }
         self.next_load = now + LOAD_EVERY;
+        self.compact_record();
         let text = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
         let average = text.split_whitespace().next().and_then(|t| t.parse().ok()).unwrap_or(0.0);
         let cores = std::thread::available_parallelism().map_or(1, usize::from);

@@ -34,6 +34,11 @@ impl Driver<'_> {
         self.note_unrecorded(recorded);
     }
 
+    pub(super) fn compact_record(&mut self) {
+        let recorded = self.supervision.compact_record();
+        self.note_unrecorded(recorded);
+    }
+
     fn note_unrecorded(&mut self, recorded: io::Result<()>) {
         if let Err(error) = recorded {
             self.note(Kind::Fault, format!("cannot record which resources are active: {error}"));

@@ -75,6 +75,10 @@ impl Supervision {
         self.peers.as_ref()?.open(datagram)
     }
 
+    pub(crate) fn compact_record(&mut self) -> io::Result<()> {
+        self.record.as_mut().map_or(Ok(()), Record::compact)
+    }
+
     /// Passes a message on. An error is about the record.
     pub(crate) fn tell(&mut self, node: &Services, message: Message) -> io::Result<()> {
         self.left |= message == Message::Ends(ExitReason::Left);

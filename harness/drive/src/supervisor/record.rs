@@ -129,8 +129,17 @@ impl Record {
         self.state.apply(message.clone());
         self.changes += 1;
         let line = json_line(message)?;
-        let appended = self.changes < CHANGES && self.file.as_mut().is_some_and(|file| file.write_all(&line).is_ok());
+        // An earlier line may have the value that has become a secret.
+        let has_secret = String::from_utf8_lossy(&line).contains("\"lrm://\"");
+        let appended = !has_secret
+            && self.changes < CHANGES
+            && self.file.as_mut().is_some_and(|file| file.write_all(&line).is_ok());
         if appended { Ok(()) } else { self.rewrite() }
+    }
+
+    /// Drops the lines of resources that have stopped, whose parameters may be passwords.
+    pub(super) fn compact(&mut self) -> io::Result<()> {
+        if self.changes == 0 { Ok(()) } else { self.rewrite() }
     }
 
     fn rewrite(&mut self) -> io::Result<()> {
@@ -172,6 +181,24 @@ mod tests {
         fs::write(path_of(&socket), format!("{text}{}", r#"{"Inactive":"web"}"#)).unwrap();
         Record::read(&socket, true).rewrite().unwrap();
         assert_eq!(fs::read_to_string(path_of(&socket)).unwrap(), text);
+    }
+
+    #[test]
+    fn a_password_leaves_the_file_when_it_becomes_a_secret_or_its_resource_has_stopped() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut record = Record::read(&directory.path().join("s"), false);
+        record.claim(None).unwrap();
+        let active = |value: &str| {
+            let agent = agents::standard::AgentName::ocf("test", "A");
+            let resource = serde_json::json!({"agent": agent, "parameters": {"passwd": value}, "promoted": false});
+            serde_json::from_value(serde_json::json!({"Active": ["db", resource]})).unwrap()
+        };
+        let has_password = |record: &Record| fs::read_to_string(&record.path).unwrap().contains("s3cret");
+        [active("s3cret"), active("lrm://")].iter().for_each(|it| record.note(it).unwrap());
+        assert!(!has_password(&record));
+        [active("s3cret"), Message::Inactive("db".into())].iter().for_each(|it| record.note(it).unwrap());
+        record.compact().unwrap();
+        assert!(!has_password(&record));
     }
 
     #[test]
