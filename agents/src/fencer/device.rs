@@ -2,6 +2,7 @@
 
 use super::job::{Goal, Running};
 use super::parameters::{self, HostCheck};
+use super::reach::Addressing;
 use super::{DeviceStatus, Fencer, Output, Timer, WATCHDOG_AGENT, WATCHDOG_DEVICE};
 use crate::executor::{DeviceAction, DeviceCall};
 use crate::standard::{
@@ -52,7 +53,8 @@ pub(super) struct Capabilities {
     pub(super) status: bool,
     pub(super) automatic: bool,
     pub(super) on_target: BTreeSet<String>,
-    pub(super) host_argument: Option<String>,
+    pub(super) host_argument: Option<&'static str>,
+    pub(super) addressing: Addressing,
 }
 
 impl Capabilities {
@@ -70,7 +72,8 @@ impl Capabilities {
             status: metadata.has_action("status"),
             automatic: metadata.actions.iter().any(|a| a.name == "on" && a.is_automatic()),
             on_target,
-            host_argument: host_argument.map(str::to_owned),
+            host_argument,
+            addressing: Addressing::of(metadata, host_argument),
         }
     }
 }
@@ -104,9 +107,14 @@ pub(super) struct Device {
 
 impl Device {
     fn new(id: &str, agent: &str, parameters: Parameters) -> Self {
-        let aliases = parameters.get("pcmk_host_map").map(|m| parameters::host_map(m)).unwrap_or_default();
+        let mut aliases = parameters.get("pcmk_host_map").map(|m| parameters::host_map(m)).unwrap_or_default();
         let mut targets = parameters.get("pcmk_host_list").map(|l| parameters::host_list(l)).unwrap_or_default();
+        // Neither port is known to be enough for such a node.
+        let ambiguous = parameters::mapped_twice(&aliases);
+        let is_clear = |node: &String| !ambiguous.iter().any(|name| name.eq_ignore_ascii_case(node));
+        aliases.retain(|(node, _)| is_clear(node));
         targets.extend(aliases.iter().map(|(_, port)| port.clone()));
+        targets.retain(is_clear);
         Self {
             id: id.to_owned(),
             agent: agent.to_owned(),
@@ -143,6 +151,11 @@ impl Device {
         self.aliases.iter().find(|(node, _)| node.eq_ignore_ascii_case(target)).map(|(_, port)| port.as_str())
     }
 
+    /// Whether it has a list or map of its targets, even one that cannot be read.
+    pub(super) fn names_hosts(&self) -> bool {
+        parameters::names_hosts(&self.parameters)
+    }
+
     pub(super) fn lists(&self, target: &str) -> bool {
         self.alias(target).is_some() || self.targets.iter().any(|t| t.eq_ignore_ascii_case(target))
     }
@@ -154,7 +167,7 @@ impl Device {
             Some("dynamic-list") => HostCheck::DynamicList,
             Some("status") => HostCheck::Status,
             Some(_) => HostCheck::Invalid,
-            None if !self.targets.is_empty() => HostCheck::StaticList,
+            None if self.names_hosts() => HostCheck::StaticList,
             None if capabilities.list && !self.list_failed => HostCheck::DynamicList,
             None if capabilities.status || self.list_failed => HostCheck::Status,
             None => HostCheck::None,
@@ -246,6 +259,7 @@ impl Fencer {
             );
         }
         self.unlisted(now, id);
+        self.answer_monitors();
     }
 
     /// Replaces the devices that the configuration registers on this node.
@@ -288,6 +302,23 @@ impl Fencer {
         self.enqueue(now, &call.device, "monitor", None, timeout_ms, Some(0), Goal::Monitor(call.run), "executor");
     }
 
+    /// Answers the monitors that have succeeded. That of a device that can fence no node fails, so that the status
+    /// shows it before a node has to be fenced.
+    pub(super) fn answer_monitors(&mut self) {
+        for (id, run, answer) in std::mem::take(&mut self.monitored) {
+            let device = self.devices.get(&id);
+            let state = device.and_then(|device| self.agents.get(&device.agent)).map(|agent| &agent.state);
+            match device.and_then(|device| self.lacks_target(device)) {
+                None => self.answer_device(run, answer),
+                Some(_) if matches!(state, Some(MetadataState::Requested)) => self.monitored.push((id, run, answer)),
+                Some(error) => {
+                    let reason = format!("The device fences no node: {error}");
+                    self.answer_device(run, Answer::failed(ExitStatus::GENERIC, ExecutionStatus::Done, reason));
+                }
+            }
+        }
+    }
+
     pub(super) fn answer_device(&mut self, run: RunId, answer: Answer) {
         self.outputs.push_back(Output::Device { run, exit: Exit::Answered(answer) });
     }
@@ -307,13 +338,15 @@ impl Fencer {
 
     pub(super) fn capabilities(&self, device: &Device) -> Capabilities {
         if device.is_watchdog() {
-            return Capabilities { reboot: true, ..Capabilities::default() };
+            let addressing = Addressing::Target(Vec::new());
+            return Capabilities { reboot: true, addressing, ..Capabilities::default() };
         }
         let mut capabilities = match self.agents.get(&device.agent).map(|a| &a.state) {
             Some(MetadataState::Known(capabilities)) => capabilities.clone(),
             _ => Capabilities::default(),
         };
-        capabilities.automatic |= device.parameters.get("provides").is_some_and(|p| p == "unfencing");
+        capabilities.automatic |=
+            device.parameters.get("provides").is_some_and(|p| p.eq_ignore_ascii_case("unfencing"));
         capabilities
     }
 

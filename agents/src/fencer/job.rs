@@ -2,6 +2,7 @@
 
 use super::message::FenceResult;
 use super::parameters;
+use super::reach::Addressing;
 use super::{Fencer, Found, Output, Timer};
 use crate::executor::KillScope;
 use crate::standard::outcome::{outcome, timed_out};
@@ -177,10 +178,12 @@ impl Fencer {
         let limit = parameters::action_timeout_ms(&device.parameters, action).unwrap_or(job.timeout_ms);
         let remaining = limit.saturating_sub(elapsed.as_secs().saturating_mul(1000)).max(1000);
         let alias = job.target.as_deref().and_then(|target| device.alias(target));
+        // Without meta-data, an alias is passed in the parameter that all agents with outlets know.
+        let is_guessed = matches!(capabilities.addressing, Addressing::Unknown) && alias.is_some();
         let lines = parameters::lines(
             &device.parameters,
             &device.agent,
-            capabilities.host_argument.as_deref(),
+            capabilities.host_argument.or(is_guessed.then_some("port")),
             job.target.as_deref(),
             alias,
         );
@@ -289,9 +292,15 @@ impl Fencer {
                 self.answered(now, *search, &job.device, able);
             }
             Goal::Monitor(run) => {
+                let result_is_ok = result.is_ok();
                 let answer =
                     Answer { rc: result.rc, status: result.status, reason: result.reason, output: result.output };
-                self.answer_device(*run, answer);
+                if result_is_ok {
+                    self.monitored.push((job.device.clone(), *run, answer));
+                    self.answer_monitors();
+                } else {
+                    self.answer_device(*run, answer);
+                }
             }
             Goal::Tool(number) => self.found.push_back((*number, Found::Result(result))),
             Goal::Fence(execution) => {

@@ -50,6 +50,7 @@ mod message;
 mod operation;
 mod parameters;
 mod progress;
+mod reach;
 mod request;
 mod search;
 mod tools;
@@ -57,11 +58,13 @@ mod topology;
 
 pub use device::{Source, Targets};
 pub use message::{ActionOffer, DeviceOffer, FenceResult, Message, OperationId, OperationState, Order, Record};
+pub use parameters::{HostsError, check_hosts};
+pub use reach::{Assignment, DeviceError, assignment};
 pub use request::{Destination, Output, Request, Verdict};
 pub use tools::Found;
 pub use topology::{Level, LevelError, LevelTarget, levels_of};
 
-use crate::standard::{Exit, RunId};
+use crate::standard::{Answer, Exit, RunId};
 use core::time::Duration;
 use rand::rngs::ChaCha8Rng;
 use rand::{Rng, SeedableRng};
@@ -137,6 +140,8 @@ pub struct Fencer {
     executions: BTreeMap<u64, execution::Execution>,
     jobs: BTreeMap<u64, job::Job>,
     runs: BTreeMap<RunId, job::Running>,
+    /// The devices whose monitor has succeeded, while its answer waits for their agent's meta-data.
+    monitored: Vec<(String, RunId, Answer)>,
     next_run: u64,
     next: u64,
     timers: BTreeSet<(Duration, Timer)>,
@@ -181,6 +186,7 @@ impl Fencer {
             executions: BTreeMap::new(),
             jobs: BTreeMap::new(),
             runs: BTreeMap::new(),
+            monitored: Vec::new(),
             next_run: 1 << 63,
             next: 0,
             timers: BTreeSet::new(),
@@ -226,7 +232,7 @@ impl Fencer {
         self.node_ids = ids.into_iter().collect();
     }
 
-    /// Node attributes of the configuration, for levels that match by attribute.
+    /// The configured nodes and their attributes, for levels that match by attribute.
     pub fn set_node_attributes(&mut self, attributes: BTreeMap<String, BTreeMap<String, String>>) {
         self.attributes = attributes;
     }
@@ -234,13 +240,11 @@ impl Fencer {
     /// Replaces the topology: all levels, in document order [CT-9.4].
     ///
     /// # Errors
-    /// A level with an index outside 1..=9 or a bad pattern; nothing has changed then.
+    /// What is wrong with the first faulty level. All levels are in effect nevertheless. A node is not fenced if one of
+    /// its levels has no devices, or if it has no levels while a pattern cannot be compiled.
     pub fn set_topology(&mut self, levels: Vec<Level>) -> Result<(), LevelError> {
-        for level in &levels {
-            level.check()?;
-        }
         self.levels = levels;
-        Ok(())
+        self.levels.iter().try_for_each(Level::check)
     }
 
     /// Sets `fencing-watchdog-timeout`, after which an isolated node is assumed to be reset. `None` disables it

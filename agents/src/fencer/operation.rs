@@ -256,7 +256,16 @@ impl Fencer {
         if let Some(operation) = self.operations.get_mut(id) {
             operation.witnessed = true;
         }
-        let levels = self.levels_for(&request.target);
+        let (levels, failure) = match self.levels_for(&request.target) {
+            Ok(levels) => (levels, None),
+            // Unfencing proves nothing, so any device may try it.
+            Err(_) if request.action == "on" => (Vec::new(), None),
+            // A level without devices cannot succeed. The query still tells the other nodes of the operation.
+            Err(error) => {
+                let reason = format!("The target's fencing levels cannot be understood: {error}");
+                (vec![Vec::new()], Some(FenceResult::failed(1, ExecutionStatus::NoFenceDevice, reason)))
+            }
+        };
         let allow_self = request.allow_self;
         let query_ends = now.saturating_add(Duration::from_secs(with_margin(request.timeout_s)));
         let owned = Owned {
@@ -274,7 +283,7 @@ impl Fencer {
             tried: BTreeSet::new(),
             asked: None,
             watchdog: None,
-            failure: None,
+            failure,
             total_known: false,
             timers: Vec::new(),
             request,

@@ -1,4 +1,5 @@
-//! The `pcmk_*` parameters of a device [CT-9.2]. An invalid value counts as unset; the scheduler reports it.
+//! The `pcmk_*` parameters of a device [CT-9.2]. An invalid number or time counts as unset, so that the device can
+//! still fence. A node that a faulty list or map does not clearly name is not a target.
 
 use crate::standard::interval::{leading_integer, parse_timeout_ms, rounded_seconds};
 use crate::standard::{Parameters, parse_interval_ms};
@@ -14,9 +15,59 @@ pub(super) enum HostCheck {
     Invalid,
 }
 
-/// Parses `node:port` pairs. As in Pacemaker, a backslash escapes a separator, and all backslashes are dropped:
-/// `n1:rack\ 1` is the port `rack 1`.
+/// What is wrong with a list or map of targets.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+#[doc(hidden)]
+pub enum HostsError {
+    /// An entry of the list.
+    #[error("'{0}' in pcmk_host_list is not the name of a node. Write a list such as node1,node2")]
+    Name(String),
+    /// An entry of the map.
+    #[error("'{0}' in pcmk_host_map is not a node with its port. Write pairs such as node1:1;node2:2,3")]
+    Pair(String),
+    /// A node of the map.
+    #[error("pcmk_host_map has {0} twice. Give it all of its ports in one pair, such as {0}:1,2")]
+    Twice(String),
+}
+
+/// Checks a parameter of a device, if it is `pcmk_host_list` or `pcmk_host_map`.
+///
+/// # Errors
+/// See [`HostsError`].
+#[doc(hidden)]
+pub fn check_hosts(name: &str, value: &str) -> Result<(), HostsError> {
+    let error = match name {
+        "pcmk_host_list" => entries(value).find(|it| host(it).is_empty()).map(|it| HostsError::Name(it.to_owned())),
+        "pcmk_host_map" => {
+            let twice = || mapped_twice(&host_map(value)).pop().map(HostsError::Twice);
+            pairs(value).find_map(Result::err).map(HostsError::Pair).or_else(twice)
+        }
+        _ => None,
+    };
+    error.map_or(Ok(()), Err)
+}
+
+/// Whether a list or map of targets is set.
+pub(super) fn names_hosts(parameters: &Parameters) -> bool {
+    ["pcmk_host_list", "pcmk_host_map"].iter().any(|name| parameters.get(*name).is_some_and(|it| !it.trim().is_empty()))
+}
+
+/// The valid pairs of a map.
 pub(super) fn host_map(text: &str) -> Vec<(String, String)> {
+    pairs(text).flatten().collect()
+}
+
+/// The nodes to which a map gives different ports.
+pub(super) fn mapped_twice(map: &[(String, String)]) -> Vec<String> {
+    let differs =
+        |(node, port): &&(String, String)| map.iter().any(|it| it.0.eq_ignore_ascii_case(node) && it.1 != *port);
+    map.iter().filter(differs).map(|(node, _)| node.clone()).collect()
+}
+
+/// Parses `node:port` pairs; an error is the text of an incomplete one. As in Pacemaker, a backslash escapes a
+/// separator, and all backslashes are dropped: `n1:rack\ 1` is the port `rack 1`.
+fn pairs(text: &str) -> impl Iterator<Item = Result<(String, String), String>> {
     let mut pairs = vec![(String::new(), None::<String>)];
     let mut escaped = false;
     for c in text.chars() {
@@ -26,35 +77,39 @@ pub(super) fn host_map(text: &str) -> Vec<(String, String)> {
         }
         let Some((node, port)) = pairs.last_mut() else { break };
         match (c, escaped, &port) {
-            (';' | ' ' | '\t', false, _) => pairs.push((String::new(), None)),
+            (';' | ' ' | '\t' | '\n', false, _) => pairs.push((String::new(), None)),
             (':' | '=', false, None) => *port = Some(String::new()),
             _ => port.as_mut().unwrap_or(node).push(c),
         }
         escaped = false;
     }
-    let whole = |(node, port): (String, Option<String>)| {
-        let port = port.filter(|port| !node.is_empty() && !port.is_empty())?;
-        Some((node, port))
-    };
-    pairs.into_iter().filter_map(whole).collect()
+    pairs.into_iter().filter_map(|(node, port)| match port {
+        None => (!node.is_empty()).then_some(Err(node)),
+        Some(port) if node.is_empty() || port.is_empty() => Some(Err(format!("{node}:{port}"))),
+        Some(port) => Some(Ok((node, port))),
+    })
 }
 
-/// Targets of a configured list, or of an agent's `list` output [RA-6.4].
+fn entries(list: &str) -> impl Iterator<Item = &str> {
+    let words = list.split("\\n").flat_map(|line| line.split(|c: char| c.is_whitespace() || c == ',' || c == ';'));
+    words.filter(|word| !word.is_empty())
+}
+
+/// The name with which an entry of a list begins.
+fn host(entry: &str) -> &str {
+    &entry[..entry.find(|c: char| !(c.is_ascii_alphanumeric() || "_-.".contains(c))).unwrap_or(entry.len())]
+}
+
+/// The targets of a configured list.
 pub(super) fn host_list(text: &str) -> Vec<String> {
-    let mut hosts: Vec<String> = Vec::new();
-    for line in text.split('\n').flat_map(|line| line.split("\\n")) {
-        if line.contains("invalid") || line.contains("variable") {
-            continue;
-        }
-        for entry in line.split(|c: char| c.is_whitespace() || c == ',' || c == ';') {
-            let end = entry.find(|c: char| !(c.is_ascii_alphanumeric() || "_-.".contains(c))).unwrap_or(entry.len());
-            let host = &entry[..end];
-            if !host.is_empty() && !host.eq_ignore_ascii_case("on") && !host.eq_ignore_ascii_case("off") {
-                hosts.push(host.to_owned());
-            }
-        }
-    }
-    hosts
+    entries(text).map(host).filter(|host| !host.is_empty()).map(str::to_owned).collect()
+}
+
+/// The targets in an agent's `list` output, which also has messages and states [RA-6.4].
+pub(super) fn listed_hosts(text: &str) -> Vec<String> {
+    let lines = text.split('\n').flat_map(|line| line.split("\\n"));
+    let hosts = lines.filter(|line| !line.contains("invalid") && !line.contains("variable")).flat_map(host_list);
+    hosts.filter(|host| !host.eq_ignore_ascii_case("on") && !host.eq_ignore_ascii_case("off")).collect()
 }
 
 /// `pcmk_delay_base` for a target, milliseconds.
@@ -103,7 +158,7 @@ pub(super) fn action_tries(parameters: &Parameters, action: &str) -> u64 {
 
 /// What the agent is told to do for an action.
 pub(super) fn action_name<'a>(parameters: &'a Parameters, action: &'a str) -> &'a str {
-    parameters.get(&format!("pcmk_{action}_action")).map_or(action, String::as_str)
+    parameters.get(&format!("pcmk_{action}_action")).filter(|name| !name.is_empty()).map_or(action, String::as_str)
 }
 
 /// Is this parameter for the cluster only, not for the agent?
@@ -138,15 +193,16 @@ pub(super) fn lines(
     let mut lines = Parameters::new();
     if let Some(target) = target {
         lines.insert("nodename".to_owned(), target.to_owned());
-        let argument = parameters.get("pcmk_host_argument").map(String::as_str).or(host_argument);
+        let argument =
+            parameters.get("pcmk_host_argument").map(String::as_str).filter(|it| !it.is_empty()).or(host_argument);
         let argument = argument.filter(|a| !a.eq_ignore_ascii_case("none") && agent != "fence_legacy");
         if let Some(argument) = argument {
             lines.insert(argument.to_owned(), alias.unwrap_or(target).to_owned());
         }
     }
     for (name, value) in parameters.iter().filter(|(name, _)| !is_own(name)) {
-        // `dynamic` stands for the target's alias, which is already set.
-        if !(value.eq_ignore_ascii_case("dynamic") && lines.contains_key(name)) {
+        // `dynamic`, or no value, stands for the target's alias, which is already set.
+        if !((value.is_empty() || value.eq_ignore_ascii_case("dynamic")) && lines.contains_key(name)) {
             lines.insert(name.clone(), value.clone());
         }
     }
@@ -172,7 +228,8 @@ mod tests {
         // As recorded with Pacemaker's fencer.
         assert_eq!(pairs("n1:rack\\ 1;n2:a\\b;n3:x\\;y;n4:w\\:v"), ["n1|rack 1", "n2|ab", "n3|x;y", "n4|w:v"]);
         assert_eq!(pairs("n6:a\\\\b;n7:p q;n8:x:y"), ["n6|ab", "n7|p", "n8|x:y"]);
-        assert_eq!(host_list("n1, n2;n3\\ninvalid n4\nn5+x on OFF"), strings(&["n1", "n2", "n3", "n5"]));
+        assert_eq!(host_list("variable-1,on"), strings(&["variable-1", "on"]));
+        assert_eq!(listed_hosts("n1, n2;n3\\ninvalid n4\nn5+x on OFF"), strings(&["n1", "n2", "n3", "n5"]));
     }
 
     #[test]

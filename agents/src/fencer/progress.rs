@@ -206,7 +206,7 @@ impl Fencer {
 
     /// False if a configured watchdog device limits watchdog fencing to other nodes.
     pub fn watchdog_device_covers(&self, target: &str) -> bool {
-        self.devices.get(WATCHDOG_DEVICE).is_none_or(|device| device.targets.is_empty() || device.lists(target))
+        self.devices.get(WATCHDOG_DEVICE).is_none_or(|device| !device.names_hosts() || device.lists(target))
     }
 
     /// Whether this step asks the target to self-fence with its watchdog.

@@ -110,10 +110,10 @@ impl Fencer {
         let allowed = |action: &str, allow_self: bool| self.allowed(device, &capabilities, action, target, allow_self);
         let eligible =
             allowed(action, allow_self) || (action == "reboot" && (allowed("off", allow_self) || allowed("on", false)));
-        if !eligible {
+        if !eligible || !self.reaches(device, target) {
             return Capability::No;
         }
-        if device.is_watchdog() && device.targets.is_empty() {
+        if device.is_watchdog() && !device.names_hosts() {
             return if self.is_me(target) { Capability::Yes } else { Capability::No };
         }
         let yes = |it: bool| if it { Capability::Yes } else { Capability::No };
@@ -206,13 +206,14 @@ impl Fencer {
     }
 
     /// Handles the result of `list`. On failure the previous list stays in use. If there is none and no host check is
-    /// configured, the device falls back to `status`.
+    /// configured, the device falls back to `status`, unless its agent has no parameter for the target of that.
     pub(super) fn listed(&mut self, now: Duration, id: &str, result: &FenceResult) {
+        let has_status = self.devices.get(id).is_some_and(|device| self.capabilities(device).host_argument.is_some());
         let Some(device) = self.devices.get_mut(id) else { return };
         device.listing = false;
         if result.is_ok() {
-            device.dynamic = Some(DynamicList { at: now, hosts: parameters::host_list(&result.output) });
-        } else if device.dynamic.is_none() && !device.parameters.contains_key("pcmk_host_check") {
+            device.dynamic = Some(DynamicList { at: now, hosts: parameters::listed_hosts(&result.output) });
+        } else if has_status && device.dynamic.is_none() && !device.parameters.contains_key("pcmk_host_check") {
             device.list_failed = true;
         }
         let waiting: Vec<u64> =
@@ -234,6 +235,7 @@ impl Fencer {
 
     /// The meta-data of an agent has changed: checks the devices that waited for it.
     pub(super) fn metadata_changed(&mut self, now: Duration, agent: &str) {
+        self.answer_monitors();
         let devices: Vec<String> = self.devices.values().filter(|d| d.agent == agent).map(|d| d.id.clone()).collect();
         for device in devices {
             let waiting: Vec<u64> =

@@ -47,7 +47,7 @@ impl Fencer {
     /// are appended [CT-9.4].
     ///
     /// # Errors
-    /// An index outside 1..=9 or a bad pattern.
+    /// An index outside 1..=9, a bad pattern, or no device.
     pub fn register_level(&mut self, level: Level) -> Result<(), LevelError> {
         level.check()?;
         self.manual_levels.push(level);
@@ -121,9 +121,9 @@ mod tests {
             |index, device: &str| Level { index, target: LevelTarget::Name("n2".into()), devices: vec![device.into()] };
         fencer.register_level(level(2, "b")).unwrap();
         fencer.set_topology(vec![level(1, "a")]).unwrap();
-        assert_eq!(fencer.levels_for("n2"), [["a"], ["b"]]);
+        assert_eq!(fencer.levels_for("n2").unwrap(), [["a"], ["b"]]);
         fencer.remove_level(&LevelTarget::Name("n2".into()), Some(2));
-        assert_eq!(fencer.levels_for("n2"), [["a"]]);
+        assert_eq!(fencer.levels_for("n2").unwrap(), [["a"]]);
         assert!(fencer.register_level(level(0, "a")).is_err());
     }
 }

@@ -1,15 +1,18 @@
 //! Fencing levels [CT-9.4].
 
 use super::Fencer;
-use regex::{Regex, RegexBuilder};
+use harness_pattern::{Case, Pattern};
 use std::collections::BTreeMap;
+
+/// The attributes of each node.
+pub(super) type Attributes = BTreeMap<String, BTreeMap<String, String>>;
 
 /// The nodes that a level is for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LevelTarget {
     /// One node.
     Name(String),
-    /// Nodes whose name matches an extended regular expression, not anchored.
+    /// Nodes whose name matches a POSIX extended regular expression in any letter case, not anchored.
     Pattern(String),
     /// Nodes with this attribute in the configuration.
     Attribute {
@@ -27,11 +30,11 @@ pub struct Level {
     pub index: u32,
     /// The nodes that the level applies to.
     pub target: LevelTarget,
-    /// The devices. All of them must succeed.
+    /// The devices. All of them must succeed. A level without any cannot be understood.
     pub devices: Vec<String>,
 }
 
-/// Why a level is refused.
+/// What is wrong with a level.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum LevelError {
@@ -46,53 +49,89 @@ pub enum LevelError {
         /// What is wrong.
         what: String,
     },
+    /// It does not say what has to succeed.
+    #[error("fencing level lacks a valid target, index or list of devices")]
+    Incomplete,
 }
 
 impl Level {
-    pub(super) fn check(&self) -> Result<(), LevelError> {
-        if !(1..=9).contains(&self.index) {
-            return Err(LevelError::Index(self.index));
-        }
+    /// Checks the level by itself.
+    ///
+    /// # Errors
+    /// See [`LevelError`].
+    pub fn check(&self) -> Result<(), LevelError> {
         if let LevelTarget::Pattern(text) = &self.target {
-            expression(text).map_err(|e| LevelError::Pattern { pattern: text.clone(), what: e.to_string() })?;
+            expression(text)?;
         }
-        Ok(())
+        if self.devices.is_empty() {
+            return Err(LevelError::Incomplete);
+        }
+        if (1..=9).contains(&self.index) { Ok(()) } else { Err(LevelError::Index(self.index)) }
+    }
+}
+
+impl LevelTarget {
+    fn is_same(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Name(name), Self::Name(other)) => name.eq_ignore_ascii_case(other),
+            _ => self == other,
+        }
     }
 }
 
 impl Fencer {
-    pub(super) fn levels_for(&self, node: &str) -> Vec<Vec<String>> {
-        levels_of(self.levels.iter().chain(&self.manual_levels), self.attributes.get(node), node)
+    pub(super) fn all_levels(&self) -> Vec<Level> {
+        [&self.levels[..], &self.manual_levels].concat()
+    }
+
+    pub(super) fn levels_for(&self, node: &str) -> Result<Vec<Vec<String>>, LevelError> {
+        levels_of(&self.all_levels(), &self.attributes, node)
     }
 }
 
-/// The devices of each level for a node with these attributes, in order of index; empty = no topology. The entry named
-/// like the node wins, else the first other entry that matches, in document order; entries are never united.
+/// The devices of each level for a node, in order of index; empty = no topology. The entry named like the node wins,
+/// else the first other entry that matches, in document order; entries are never united.
+///
+/// # Errors
+/// The node must not be fenced. Its entry has a level without devices, or it has no entry, and a pattern that cannot
+/// be compiled may be meant for it.
 #[doc(hidden)]
-pub fn levels_of<'a>(
-    levels: impl Iterator<Item = &'a Level> + Clone,
-    attributes: Option<&BTreeMap<String, String>>,
-    node: &str,
-) -> Vec<Vec<String>> {
-    let named = |level: &&Level| matches!(&level.target, LevelTarget::Name(name) if name.eq_ignore_ascii_case(node));
-    let matching = |level: &&Level| match &level.target {
+pub fn levels_of(levels: &[Level], nodes: &Attributes, node: &str) -> Result<Vec<Vec<String>>, LevelError> {
+    let attributes = nodes.iter().find(|(name, _)| name.eq_ignore_ascii_case(node)).map(|(_, all)| all);
+    let mut unreadable = None;
+    let named = |target: &&LevelTarget| matches!(target, LevelTarget::Name(name) if name.eq_ignore_ascii_case(node));
+    let matching = |target: &&LevelTarget| match target {
         LevelTarget::Name(_) => false,
-        LevelTarget::Pattern(text) => expression(text).is_ok_and(|e| e.is_match(node)),
+        LevelTarget::Pattern(text) => {
+            expression(text).map_err(|error| unreadable = Some(error)).is_ok_and(|it| it.is_match(node))
+        }
         LevelTarget::Attribute { name, value } => attributes.and_then(|a| a.get(name)).is_some_and(|v| v == value),
     };
-    let Some(entry) = levels.clone().find(named).or_else(|| levels.clone().find(matching)) else {
-        return Vec::new();
+    let targets = || levels.iter().map(|level| &level.target);
+    let Some(entry) = targets().find(named).or_else(|| targets().find(matching)) else {
+        return unreadable.map_or(Ok(Vec::new()), Err);
     };
     let mut by_index: BTreeMap<u32, Vec<String>> = BTreeMap::new();
-    for level in levels.filter(|level| level.target == entry.target) {
+    for level in levels.iter().filter(|level| level.target.is_same(entry)) {
+        // It may be a part of any other level, because those with the same index are merged.
+        if level.devices.is_empty() {
+            return Err(LevelError::Incomplete);
+        }
         by_index.entry(level.index).or_default().extend(level.devices.iter().cloned());
     }
-    by_index.into_values().collect()
+    Ok(by_index.into_values().collect())
 }
 
-/// Compiles a pattern with a size limit. The syntax covers POSIX extended expressions, which have no back references.
-fn expression(text: &str) -> Result<Regex, regex::Error> {
-    RegexBuilder::new(text).case_insensitive(true).size_limit(1 << 20).build()
+/// The node whose levels have this device, if there is exactly one.
+pub(super) fn sole_target<'n>(levels: &[Level], nodes: &'n Attributes, device: &str) -> Option<&'n str> {
+    let uses =
+        |node: &&String| levels_of(levels, nodes, node).is_ok_and(|all| all.concat().iter().any(|id| id == device));
+    let mut users = nodes.keys().filter(uses);
+    users.next().filter(|_| users.next().is_none()).map(String::as_str)
+}
+
+fn expression(text: &str) -> Result<Pattern, LevelError> {
+    Pattern::new(text, Case::Ignored).map_err(|e| LevelError::Pattern { pattern: text.to_owned(), what: e.to_string() })
 }
 
 #[cfg(test)]
@@ -117,18 +156,36 @@ mod tests {
             level(5, LevelTarget::Name("n3".into()), &["y"]),
         ];
         fencer.set_topology(levels).unwrap();
-        assert_eq!(fencer.levels_for("n3"), [["x", "y"]]);
-        assert_eq!(fencer.levels_for("N2"), [["p1"], ["p2"]]);
-        assert_eq!(fencer.levels_for("n7"), [["p1"], ["p2"]], "the first that matches, not a union");
-        assert!(fencer.levels_for("other").is_empty());
+        assert_eq!(fencer.levels_for("n3").unwrap(), [["x", "y"]]);
+        assert_eq!(fencer.levels_for("N2").unwrap(), [["p1"], ["p2"]]);
+        assert_eq!(fencer.levels_for("n7").unwrap(), [["p1"], ["p2"]], "the first that matches, not a union");
+        assert!(fencer.levels_for("other").unwrap().is_empty());
+    }
+
+    fn name(node: &str) -> LevelTarget {
+        LevelTarget::Name(node.into())
     }
 
     #[test]
-    fn bad_levels_are_refused_whole() {
+    fn a_bad_pattern_blocks_only_the_nodes_that_have_no_other_entry() {
         let mut fencer = Fencer::new(Options::new("n1", 1));
-        let bad = level(10, LevelTarget::Name("n".into()), &["d"]);
-        assert_eq!(fencer.set_topology(vec![bad]), Err(LevelError::Index(10)));
-        let bad = level(1, LevelTarget::Pattern("(".into()), &["d"]);
-        std::assert_matches!(fencer.set_topology(vec![bad]), Err(LevelError::Pattern { .. }));
+        let pattern = |text: &str| LevelTarget::Pattern(text.into());
+        let levels =
+            vec![level(1, pattern("("), &["d"]), level(1, pattern(r"^m\w+$"), &["m"]), level(1, name("n2"), &["n"])];
+        std::assert_matches!(fencer.set_topology(levels), Err(LevelError::Pattern { .. }));
+        assert_eq!(fencer.levels_for("m1").unwrap(), [["m"]]);
+        assert_eq!(fencer.levels_for("n2").unwrap(), [["n"]]);
+        std::assert_matches!(fencer.levels_for("n3"), Err(LevelError::Pattern { .. }));
+    }
+
+    #[test]
+    fn a_level_with_a_high_index_is_the_last_and_an_incomplete_one_blocks_its_target() {
+        let mut fencer = Fencer::new(Options::new("n1", 1));
+        let levels = [(10, "n2", &["b"][..]), (1, "N2", &["a"]), (1, "n3", &["a"]), (0, "n3", &[])]
+            .map(|(i, n, d)| level(i, name(n), d));
+        assert_eq!(fencer.set_topology(levels.into()), Err(LevelError::Index(10)));
+        assert_eq!(fencer.levels_for("n2").unwrap(), [["a"], ["b"]]);
+        assert_eq!(fencer.levels_for("n3"), Err(LevelError::Incomplete));
+        assert!(fencer.levels_for("n4").unwrap().is_empty());
     }
 }

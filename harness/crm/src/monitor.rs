@@ -18,7 +18,7 @@ use super::session::Session;
 use harness_client::clock::local_now;
 use harness_client::risks::with_live;
 use harness_client::{NodeClient, fencing_history};
-use harness_node::risks::Risks;
+use harness_node::risks::{Fault, Risks};
 use harness_shell::cib_tools::tool::{Arguments, Finished, STATUS_API, Surroundings};
 use harness_shell::internal::command_line::{Group, Opt, Takes, Tool, USAGE, flag, valued};
 use harness_shell::internal::output::{Form, Output};
@@ -191,6 +191,7 @@ fn with_history(mut what: Monitor, live: Option<&NodeClient>) -> Monitor {
 fn show(args: &Arguments, cib: Document, live: Option<&NodeClient>, output: &mut Output) -> Result<(), Refused> {
     let what = with_history(wanted(args, output.form())?, live);
     let mut report = if output.is_xml() { Report::of_elements(LEGACY_ROOT) } else { Report::new() };
+    let faults = live.map(|_| Fault::all(&cib)).unwrap_or_default();
     let doc = ready(cib, &mut report).map_err(|exit| (exit, report.merged().trim_end().to_owned()))?;
     let now = local_now();
     let clock = now.epoch_seconds();
@@ -214,7 +215,7 @@ fn show(args: &Arguments, cib: Document, live: Option<&NodeClient>, output: &mut
         output.report(None, &report);
     }
     if live.is_some() && what.nodes && output.form() == Form::Text {
-        warn(with_live(Risks::of_model(&mut model, &doc, &options), live), args.value("node"), output);
+        warn(with_live(Risks::of_model(&mut model, &doc, faults, &options), live), args.value("node"), output);
     }
     // `pcs` tries changes on a copy of the running cluster's CIB, and checks its status against the same schema.
     if live.is_some() || cluster_value(&doc, "dc-version").is_some_and(|release| release.ends_with("-metronome")) {

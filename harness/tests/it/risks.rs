@@ -3,7 +3,7 @@
 use cib_core::xml::Document;
 use harness::sim::Simulation;
 use harness::sim::scenario::{AgentFault, Event};
-use harness_node::risks::Risks;
+use harness_node::risks::{Fault, Risks, ambiguous_patterns};
 use policy_core::Options;
 use policy_core::scheduler::choices::CHOICES;
 use std::process::Command;
@@ -148,12 +148,17 @@ fn a_node_that_cannot_be_fenced_is_named_with_the_reason() {
     let banned = format!("{own};location a own -inf: n1;location b own -inf: n2");
     for (lines, reason) in [
         (two.to_owned(), unlisted.to_owned()),
+        (format!("{two};primitive vm stonith:fence_virsh params plug=n1"), unlisted.to_owned()),
         (format!("{own} meta target-role=Stopped"), "own is disabled".to_owned()),
         (format!("{own};group g own meta target-role=Stopped"), "own is disabled".to_owned()),
         (banned.clone(), "only n3 itself may use own".to_owned()),
         (format!("{banned};location c own -inf: n3"), "no node may use own".to_owned()),
         (format!("{own};fencing_topology n3: own,gone"), format!("{levels} gone is not a fence device")),
         (format!("{own};fencing_topology pattern:3$ others"), format!("{levels} others does not have it")),
+        (
+            format!("{own};fencing_topology n1: others n2: others pattern:[n own"),
+            "fencing level pattern '[n'".to_owned(),
+        ),
         (format!("{own};fencing_topology attr:rack=b watchdog"), format!("{levels} watchdog fencing does not apply")),
     ] {
         let found = unfenceable(&cib(&lines));
@@ -162,6 +167,65 @@ fn a_node_that_cannot_be_fenced_is_named_with_the_reason() {
     }
     let remote = cib(&format!("{POWER};primitive far ocf:pacemaker:remote;property stonith-watchdog-timeout=10s"));
     assert_eq!(unfenceable(&remote), [format!("far cannot be fenced: {unlisted} or pcmk_host_map")]);
+}
+
+#[test]
+fn faults_of_levels_devices_and_patterns_are_named() {
+    let board = "primitive board stonith:fence_ipmilan params ip=a";
+    for (lines, expected) in [
+        (r"fencing_topology pattern:'^n\w+$' power,watchdog".to_owned(), ""),
+        ("fencing_topology pattern:[n power".to_owned(), "the '[' at position 1 is not closed"),
+        (r"fencing_topology pattern:'^n\d$' power".to_owned(), "matches no node"),
+        ("fencing_topology n1: power,gone".to_owned(), "gone, which is not a fence device"),
+        (format!("fencing_topology n1:{}", " power".repeat(10)), "index 10 is outside 1 to 9"),
+        (board.to_owned(), "Name the node in pcmk_host_list"),
+        (format!("{board} pcmk_host_list=n1"), ""),
+        (format!("{board} pcmk_host_check=none"), ""),
+        (format!("{board};fencing_topology attr:rack=b board"), ""),
+        (format!("{board};fencing_topology board"), "Name the node in pcmk_host_list"),
+        ("rsc_template t stonith:fence_ilo4;primitive b @t params ip=a".to_owned(), "Name the node in pcmk_host_list"),
+        ("rsc_template t stonith:fence_ilo4 params pcmk_host_list=n1;primitive b @t params ip=a".to_owned(), ""),
+        ("primitive b stonith:fence_apc params ip=a".to_owned(), ""),
+        ("primitive b stonith:fence_apc params plug=3".to_owned(), "Name the node in pcmk_host_list"),
+        ("primitive far ocf:pacemaker:remote;primitive b stonith:fence_virsh params plug=far".to_owned(), ""),
+        ("primitive b stonith:fence_apc params pcmk_host_map='n1:1, 2'".to_owned(), "'2' in pcmk_host_map"),
+        ("primitive b stonith:fence_apc params pcmk_host_map='n1:1 n1:2'".to_owned(), "has n1 twice"),
+        ("primitive b stonith:fence_apc params pcmk_host_list=*".to_owned(), "'*' in pcmk_host_list"),
+        ("primitive b stonith:fence_apc params pcmk_delay_max=long".to_owned(), "not valid for pcmk_delay_max"),
+        ("location l /!^db[/ -inf: n1".to_owned(), "rsc-pattern '!^db['"),
+        (r"location l '/^db\d/' -inf: n1".to_owned(), ""),
+    ] {
+        let found = Risks::of(&cib(&format!("{POWER};{lines}")), &Options::at(0)).faults;
+        assert_eq!(found.len(), usize::from(!expected.is_empty()), "{lines}: {found:?}");
+        assert!(found.iter().all(|it| it.problem.contains(expected)), "{lines}: {found:?}");
+    }
+    let named = ambiguous_patterns(&cib(r"location a '/^db\d/' -inf: n1;location b '/^db\w/' -inf: n1"));
+    assert!(named.len() == 1 && named[0].starts_with(r"a: rsc-pattern '^db\d': '\d'"), "{named:?}");
+}
+
+#[test]
+fn a_level_that_cannot_be_read_blocks_only_the_nodes_that_it_may_be_for() {
+    for (level, blocked) in [
+        ("target='n3' index='first' devices='power'", "n3"),
+        ("target='n3' index='2'", "n3"),
+        ("target='n3' index=' 2 ' devices='power'", ""),
+        ("target-attribute='rack' index='1' devices='power'", "n2 n3"),
+        ("target-attribute='room' target-value='1' index='1'", "n1 n2"),
+    ] {
+        let room = "<instance_attributes id='a'><nvpair id='a1' name='room' value='1'/></instance_attributes>\
+            <instance_attributes id='b'><nvpair id='b1' name='room' value='2'/></instance_attributes>";
+        let cib = Document::parse(&format!(
+            "<cib validate-with='none'><configuration><nodes><node id='1' uname='n1'>{room}</node>\
+             <node id='2' uname='n2'><instance_attributes id-ref='a'/></node><node id='3' uname='n3'/></nodes>\
+             <resources><primitive id='power' class='stonith' type='fence_apc'/></resources><fencing-topology>\
+             <fencing-level id='odd' {level}/><fencing-level id='good' target-pattern='1' index='1' devices='power'/>\
+             </fencing-topology></configuration><status/></cib>"
+        ))
+        .unwrap();
+        let nodes = Risks::of(&cib, &Options::at(0)).unfenceable.into_iter().map(|it| it.node);
+        assert_eq!(Vec::from_iter(nodes).join(" "), blocked, "{level}");
+        assert_eq!(Fault::all(&cib).len(), usize::from(!blocked.is_empty()), "{level}");
+    }
 }
 
 #[test]

@@ -83,13 +83,19 @@ fn metadata(agent: &str) -> Exit {
     let reboot = if agent == "fence_no_reboot" { "" } else { "<action name='reboot'/>" };
     let extra = match agent {
         "fence_list" => "<action name='list'/>",
-        "fence_status" => "<action name='status'/>",
+        "fence_status" | "fence_board" | "fence_ipmilan" => "<action name='status'/>",
         "fence_missing" => return Exit::missing(agent),
         "fence_broken" => return Exit::Exited { code: 0, stdout: "<no".to_owned(), stderr: String::new() },
         _ => "",
     };
+    let parameters = match agent {
+        "fence_board" | "fence_heuristics_ping" => "<parameter name='ip'/>",
+        "fence_ipmilan" => "<parameter name='ip'/><parameter name='plug'/><parameter name='port_as_ip'/>",
+        "fence_kdump" => "<parameter name='nodename'/>",
+        _ => "<parameter name='plug' obsoletes='port'/>",
+    };
     let text = format!(
-        "<resource-agent name='{agent}'><parameters><parameter name='plug'/></parameters>\
+        "<resource-agent name='{agent}'><parameters>{parameters}</parameters>\
          <actions><action name='off'/><action name='monitor'/>{on}{reboot}{extra}</actions></resource-agent>"
     );
     Exit::Exited { code: 0, stdout: text, stderr: String::new() }

@@ -6,3 +6,4 @@ mod merges;
 mod rules;
 mod scenarios;
 mod schedules;
+mod targets;

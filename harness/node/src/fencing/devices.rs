@@ -1,6 +1,7 @@
 //! Configures the fencer: devices, topology, node attributes.
 
-use crate::cib::{levels, node_attributes, without_histories};
+use crate::cib::fencing::Topology;
+use crate::cib::without_histories;
 use crate::context::Context;
 use crate::fencing::Fencing;
 use agents::fencer::Fencer;
@@ -18,10 +19,8 @@ impl Fencing {
     /// Gives the fencer the current configuration.
     pub(crate) fn configure(&mut self, cx: &Context<'_>, fencer: &mut Fencer) {
         self.configure_devices(cx, fencer);
-        let doc = cx.cib();
-        let levels = levels(doc);
-        let attributes = node_attributes(doc);
-        fencer.set_node_attributes(attributes);
+        let Topology { levels, nodes } = Topology::of(cx.cib());
+        fencer.set_node_attributes(nodes);
         if let Err(error) = fencer.set_topology(levels) {
             self.outbox.warn(error.to_string());
         }

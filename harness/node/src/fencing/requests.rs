@@ -1,5 +1,6 @@
 //! Administrative fencing queries and commands that [`Request`](crate::Request) does not cover.
 
+use crate::cib::fencing::check_parameter;
 use crate::context::Context;
 use crate::fencing::Fencing;
 use crate::request::Permissions;
@@ -179,6 +180,9 @@ impl Fencing {
             }
             _ if !caller.is_privileged() => return Err(RequestError::Denied),
             FencingQuestion::Register { device, agent, parameters } => {
+                if let Some(error) = parameters.iter().find_map(|(name, value)| check_parameter(name, value).err()) {
+                    return Err(RequestError::Refused(error));
+                }
                 fencer.register_device(cx.now, &device, &agent, parameters, Source::Api);
             }
             FencingQuestion::Deregister { device } => fencer.remove_device(cx.now, &device, Source::Api),

@@ -7,7 +7,7 @@ use cib_core::xml::Document;
 use std::collections::BTreeSet;
 
 /// Each finds the faults of one kind. It gets the CIB as it is stored, and does not read the status.
-const CHECKS: &[fn(&Document) -> Vec<Fault>] = &[super::acls::faults];
+const CHECKS: &[fn(&Document) -> Vec<Fault>] = &[super::acls::faults, super::fencing::faults, super::patterns::faults];
 
 /// A fault in an element of the configuration.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]

@@ -3,11 +3,14 @@
 
 mod acls;
 mod faults;
+pub(crate) mod fencing;
+mod patterns;
 pub(crate) mod unfenceable;
 pub mod units;
 mod votes;
 
 pub use faults::Fault;
+pub use patterns::ambiguous_patterns;
 
 use cib_core::xml::Document;
 use policy_core::scheduler::choices::{self, Chosen};
@@ -45,24 +48,23 @@ impl std::fmt::Display for Unfenceable {
 impl Risks {
     /// Those of a CIB. If the scheduler cannot read it, which other checks report, only its faults are found.
     pub fn of(cib: &Document, options: &Options) -> Risks {
-        let of_model = |prepared: Document| {
-            let mut model = Model::read(&prepared, options).ok()?;
-            Some(Risks::of_model(&mut model, &prepared, options))
-        };
-        prepare(cib.clone()).ok().and_then(of_model).unwrap_or_else(|| Risks::of_document(cib))
+        let faults = Fault::all(cib);
+        if let Ok(prepared) = prepare(cib.clone())
+            && let Ok(mut model) = Model::read(&prepared, options)
+        {
+            return Risks::of_model(&mut model, &prepared, faults, options);
+        }
+        Risks { faults, ..Risks::default() }
     }
 
     /// Those of a `model` that was read from this prepared `cib`. The model is not fit for scheduling afterwards.
-    pub fn of_model(model: &mut Model, cib: &Document, options: &Options) -> Risks {
+    /// The `faults` are those of the stored CIB, because its preparation drops some.
+    pub fn of_model(model: &mut Model, cib: &Document, faults: Vec<Fault>, options: &Options) -> Risks {
         if model.unreadable {
-            return Risks::of_document(cib);
+            return Risks { faults, ..Risks::default() };
         }
         let unfenceable = unfenceable::Check::default().run(unfenceable::State::of(model), cib, options).to_vec();
-        Risks { choices: choices::in_effect(model), unfenceable, ..Risks::of_document(cib) }
-    }
-
-    fn of_document(cib: &Document) -> Risks {
-        Risks { faults: Fault::all(cib), ..Risks::default() }
+        Risks { choices: choices::in_effect(model), faults, unfenceable }
     }
 
     /// Each as a line of text.

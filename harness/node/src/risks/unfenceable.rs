@@ -4,8 +4,9 @@
 //! own warnings.
 
 use super::Unfenceable;
-use crate::cib::{WATCHDOG_OPTION, levels, node_attributes, option, without_histories};
-use agents::fencer::{Targets, WATCHDOG_AGENT, WATCHDOG_DEVICE, levels_of};
+use crate::cib::fencing::Topology;
+use crate::cib::{WATCHDOG_OPTION, option, without_histories};
+use agents::fencer::{Assignment, Targets, WATCHDOG_AGENT, WATCHDOG_DEVICE, levels_of};
 use cib_core::quoting::crm_command;
 use cib_core::xml::Document;
 use policy_core::Options;
@@ -116,7 +117,9 @@ impl Check {
         }
         self.last.take_if(|(known, _)| *known != state);
         let (_, found) = self.last.get_or_insert_with(|| {
-            let found = Search { state: &state, cib, options, allowed: &mut self.allowed }.all();
+            let topology = Topology::of(cib);
+            let assignments = super::fencing::assignments(cib, &topology);
+            let found = Search { state: &state, cib, options, assignments, allowed: &mut self.allowed }.all(&topology);
             (state, found)
         });
         found
@@ -128,18 +131,20 @@ struct Search<'a> {
     state: &'a State,
     cib: &'a Document,
     options: &'a Options,
+    assignments: BTreeMap<String, Assignment>,
     allowed: &'a mut BTreeMap<String, BTreeMap<String, Targets>>,
 }
 
 impl Search<'_> {
-    fn all(mut self) -> Vec<Unfenceable> {
-        let (state, topology, attributes) = (self.state, levels(self.cib), node_attributes(self.cib));
+    fn all(mut self, topology: &Topology) -> Vec<Unfenceable> {
+        let state = self.state;
         // Nobody is left to fence the only member.
         let targets = state.members.keys().chain(&state.remotes).filter(|node| !state.executors(node).is_empty());
         let check = |node: &String| {
-            let reason = match &levels_of(topology.iter(), attributes.get(node), node)[..] {
-                [] => self.without_levels(node)?,
-                levels => self.with_levels(node, levels)?,
+            let reason = match levels_of(&topology.levels, &topology.nodes, node).as_deref() {
+                Ok([]) => self.without_levels(node)?,
+                Ok(levels) => self.with_levels(node, levels)?,
+                Err(error) => error.to_string(),
             };
             Some(Unfenceable { node: node.clone(), reason })
         };
@@ -149,7 +154,8 @@ impl Search<'_> {
     /// Why no device can fence the target.
     fn without_levels(&mut self, target: &str) -> Option<String> {
         let state = self.state;
-        let devices = || state.devices.iter().filter(|(_, device)| !device.is_watchdog);
+        let usable = Vec::from_iter(state.devices.iter().filter(|(id, it)| !it.is_watchdog && self.is_for(id, target)));
+        let devices = || usable.iter().copied();
         if self.has_watchdog(target)
             || devices().any(|(_, device)| runs_for(state, device, target))
             || devices().any(|(id, device)| self.is_allowed_for(id, device, target))
@@ -181,8 +187,15 @@ impl Search<'_> {
             return (!self.has_watchdog(target)).then(|| "watchdog fencing does not apply to it".to_owned());
         }
         let Some(device) = self.state.devices.get(id) else { return Some(format!("{id} is not a fence device")) };
+        if !self.is_for(id, target) {
+            return Some(format!("{id} switches one machine, and does not have it in pcmk_host_list"));
+        }
         let works = runs_for(self.state, device, target) || self.is_allowed_for(id, device, target);
         (!works).then(|| self.explain(id, device, target))
+    }
+
+    fn is_for(&self, id: &str, target: &str) -> bool {
+        self.assignments.get(id).is_none_or(|assignment| assignment.allows(target))
     }
 
     /// Whether the configuration relies on the target's watchdog. Only Pacemaker does so for remote hosts.

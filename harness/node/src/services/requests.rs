@@ -91,7 +91,10 @@ impl Services {
         if let Some(reason) = self.ownership.object_to_deletion(&cx, &after) {
             return Err(RequestError::NotNow(reason));
         }
-        let faults = Fault::added(cx.replica.trusted(), &after);
+        let mut faults = Fault::added(cx.replica.trusted(), &after);
+        if faults.is_empty() {
+            faults = crate::risks::fencing::added_without_target(&self.fencer, cx.replica.trusted(), &after);
+        }
         let problems = faults.iter().map(Fault::to_string).reduce(|all, next| format!("{all}; {next}"));
         problems.map_or(Ok(()), |problems| Err(RequestError::Refused(problems)))?;
         self.requests.durability().need(&cx, request, Some(&after))

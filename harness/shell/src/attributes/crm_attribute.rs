@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use cib_core::cib::{Code, Request as CibRequest, expand_score, settings};
 use cib_core::options::cluster_option;
 use cib_core::xml::check_text;
-use regex::bytes::{Regex, RegexBuilder};
+use harness_pattern::{Case, Pattern};
 
 use super::option_list;
 use super::places::{LookupError, Node, Pair, Place, node};
@@ -119,7 +119,7 @@ struct Call<'a> {
 /// Which attributes are meant.
 enum Wanted {
     Named { name: Option<String>, id: Option<String> },
-    Matching(Regex),
+    Matching(Pattern),
 }
 
 impl Wanted {
@@ -128,7 +128,7 @@ impl Wanted {
             Wanted::Named { name, id } => {
                 name.as_ref().is_none_or(|name| *name == pair.name) && id.as_ref().is_none_or(|id| *id == pair.id)
             }
-            Wanted::Matching(pattern) => pattern.is_match(pair.name.as_bytes()),
+            Wanted::Matching(pattern) => pattern.is_match(&pair.name),
         }
     }
 }
@@ -169,9 +169,8 @@ impl Call<'_> {
         let wanted = match (name, pattern) {
             (Some(_), Some(_)) => return failure("Error: --name and --pattern cannot be used at the same time", USAGE),
             (_, Some(pattern)) => {
-                let regex = RegexBuilder::new(pattern).unicode(false).size_limit(1 << 20).build();
                 let wrong = |error| Failure::new(format!("Error: '{pattern}' is not a valid pattern: {error}"), USAGE);
-                Wanted::Matching(regex.map_err(wrong)?)
+                Wanted::Matching(Pattern::new(pattern, Case::Sensitive).map_err(wrong)?)
             }
             (name, None) => Wanted::Named { name, id: self.args.value("id").map(str::to_owned) },
         };

@@ -375,7 +375,7 @@ fn analysis(history: &History, options: &ReportOptions, confs: &BTreeMap<String,
     let all = transitions(history, options.period);
     let open = all.iter().filter(|one| one.end.is_none() && !one.replaced).count();
     text += &format!("{} transitions, {open} without an end\n\nErrors:\n", all.len());
-    let look_for: Vec<regex::Regex> = options.look_for.iter().filter_map(|one| regex(one).ok()).collect();
+    let look_for: Vec<_> = options.look_for.iter().filter_map(|one| regex(one).ok()).collect();
     for entry in history.entries(options.period) {
         let is_wanted = |text: &str| look_for.iter().any(|one| one.is_match(text));
         if entry.severity == Severity::Error

@@ -3,6 +3,7 @@
 use super::{AttributeError, Attributes, Message, Output, Request, SyncPoint, Update};
 use crate::coordinator::controller::NodeId;
 use cib_core::rules::Score;
+use harness_pattern::{Case, Pattern};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -108,7 +109,7 @@ impl Attributes {
         Ok(match request {
             Request::Update(updates) => Some(Request::Update(updates.into_iter().map(|u| self.expand(u)).collect())),
             Request::UpdateMatching { pattern, update } => {
-                let regex = regex::Regex::new(&pattern)
+                let regex = Pattern::new(&pattern, Case::Sensitive)
                     .map_err(|e| AttributeError::Pattern { pattern: pattern.clone(), why: e.to_string() })?;
                 let names = self.table.keys().filter(|name| regex.is_match(name));
                 let one = |name: &String| self.expand(Update { name: name.clone(), ..update.clone() });

@@ -73,14 +73,19 @@ impl Settings {
     }
 
     pub(super) fn read_nodes_and_resources(&mut self, cib: &Document) {
-        let is_pair = |it: XmlNode, pair| cib.attr(it, "name").zip(cib.attr(it, "value")) == Some(pair);
-        self.fences_by_storage = section(cib, "resources").flat_map(|all| cib.descendants(all)).any(|it| {
-            is_pair(it, ("provides", "unfencing")) || matches!(cib.attr(it, "type"), Some("fence_scsi" | "fence_mpath"))
-        });
+        let names_unfencing = |it: XmlNode| {
+            matches!(cib.attr(it, "name"), Some("provides" | "requires"))
+                && cib.attr(it, "value").is_some_and(|value| value.eq_ignore_ascii_case("unfencing"))
+        };
+        let sections = section(cib, "resources").chain(section(cib, "rsc_defaults"));
+        self.fences_by_storage = sections
+            .flat_map(|all| cib.descendants(all))
+            .any(|it| names_unfencing(it) || matches!(cib.attr(it, "type"), Some("fence_scsi" | "fence_mpath")));
         let resources = section(cib, "resources").flat_map(|all| cib.descendants(all));
         let connections = resources.filter(|&it| cib.name(it) == "primitive" && cib.attr(it, "type") == Some("remote"));
         self.remote_hosts = connections.filter_map(|it| cib.id(it)).map(str::to_owned).collect();
         let nodes = section(cib, "nodes").flat_map(|all| cib.children(all));
+        let is_pair = |it: XmlNode, pair| cib.attr(it, "name").zip(cib.attr(it, "value")) == Some(pair);
         let is_maintenance = |it| cib.attr(it, "name") == Some("maintenance") && is_true(cib.attr(it, "value"));
         let exempts = |it| is_maintenance(it) || is_pair(it, ("watchdog", "stopped"));
         let stopped = nodes.filter(|&node| cib.descendants(node).any(exempts));
@@ -137,4 +142,25 @@ impl Settings {
 
 fn section(cib: &Document, name: &str) -> impl Iterator<Item = XmlNode> + use<> {
     cib.path(cib.root(), &["configuration", name]).into_iter()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn storage_fencing_is_recognised_in_all_its_forms() {
+        for (section, name, value, expected) in [
+            ("resources", "provides", "Unfencing", true),
+            ("resources", "requires", "unfencing", true),
+            ("rsc_defaults", "requires", "unfencing", true),
+            ("resources", "requires", "fencing", false),
+        ] {
+            let pair = format!("<meta_attributes><nvpair name='{name}' value='{value}'/></meta_attributes>");
+            let cib = format!("<cib><configuration><{section}>{pair}</{section}></configuration></cib>");
+            let mut settings = Settings::default();
+            settings.read_nodes_and_resources(&Document::parse(&cib).unwrap());
+            assert_eq!(settings.fences_by_storage(), expected, "{cib}");
+        }
+    }
 }

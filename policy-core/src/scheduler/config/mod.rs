@@ -25,6 +25,7 @@ mod values;
 pub use parameters::parameters;
 pub(crate) use parameters::{has_rules, op_meta_sets, op_parameters};
 pub(crate) use sets::Scope;
+pub use values::expected_of_fence_parameter;
 
 pub(crate) use nodes::add_attributes;
 pub(crate) use options::cluster_option;

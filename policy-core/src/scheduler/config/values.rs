@@ -25,6 +25,11 @@ enum Kind {
 }
 
 impl Kind {
+    fn refuses(self, text: &str) -> bool {
+        let is_unset = matches!(text, "" | "lrm://") || text.trim_start_matches('#').eq_ignore_ascii_case("default");
+        !is_unset && !self.accepts(text)
+    }
+
     fn accepts(self, text: &str) -> bool {
         match self {
             Kind::Boolean => parse_boolean(text).is_some(),
@@ -76,6 +81,13 @@ fn of_fence_parameter(name: &str) -> Option<Kind> {
         name if name.ends_with("_retries") => Some(Kind::Count),
         _ => None,
     }
+}
+
+/// What the value of a fence device's parameter has to be, if this one is not valid.
+#[doc(hidden)]
+#[must_use]
+pub fn expected_of_fence_parameter(name: &str, value: &str) -> Option<&'static str> {
+    of_fence_parameter(name).filter(|kind| kind.refuses(value)).map(Kind::expected)
 }
 
 fn of_operation(name: &str) -> Option<Kind> {
@@ -136,8 +148,7 @@ pub(super) fn check(m: &mut Model) {
     let doc = &m.config;
     let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
     let mut judge = |owner: Element, name: &str, text: &str, (kind, level): (Kind, Level)| {
-        let is_unset = matches!(text, "" | "lrm://") || text.trim_start_matches('#').eq_ignore_ascii_case("default");
-        if !is_unset && !kind.accepts(text) {
+        if kind.refuses(text) {
             let owner = doc.attr(owner, "uname").or(doc.id(owner)).unwrap_or(doc.name(owner));
             let text = format!("'{text}' is not valid for {name} of {owner}: it must be {}", kind.expected());
             found.extend(seen.insert(text.clone()).then_some((level, text)));

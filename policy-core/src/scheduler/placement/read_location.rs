@@ -1,7 +1,7 @@
 //! Reads location constraints [PL-6.3] to [PL-6.6], [IN-15.2].
 
 use cib_core::rules::{Context, Evaluation, Rules};
-use regex::bytes::{Regex, RegexBuilder};
+use harness_pattern::{Case, Pattern};
 
 use super::locations::store;
 use crate::scheduler::config::{self, reference};
@@ -54,7 +54,7 @@ fn matching(m: &mut Model, constraint: Element, pattern: &str) -> Vec<(ResourceI
         Some(rest) => (true, rest),
         None => (false, pattern),
     };
-    let Ok(regex) = RegexBuilder::new(expression).unicode(false).size_limit(1 << 20).build() else {
+    let Ok(regex) = Pattern::new(expression, Case::Sensitive) else {
         let message =
             format!("Ignoring constraint '{}' because rsc-pattern has invalid value '{pattern}'", id_of(m, constraint));
         m.config_error(message);
@@ -63,13 +63,8 @@ fn matching(m: &mut Model, constraint: Element, pattern: &str) -> Vec<(ResourceI
     m.top.iter().filter_map(|&r| Some((r, groups(&regex, m.id(r), inverted)?))).collect()
 }
 
-fn groups(regex: &Regex, id: &str, inverted: bool) -> Option<Groups> {
-    if inverted {
-        return (!regex.is_match(id.as_bytes())).then(Vec::new);
-    }
-    let found = regex.captures(id.as_bytes())?;
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    Some(found.iter().map(|group| group.map(|group| text(group.as_bytes()))).collect())
+fn groups(regex: &Pattern, id: &str, inverted: bool) -> Option<Groups> {
+    if inverted { (!regex.is_match(id)).then(Vec::new) } else { regex.groups(id) }
 }
 
 fn for_resource(

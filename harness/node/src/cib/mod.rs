@@ -1,6 +1,7 @@
 //! Reads and writes the parts of a CIB that several components need.
 
-use agents::fencer::{Level, LevelTarget};
+pub(crate) mod fencing;
+
 use cib_core::cib::pairs;
 use cib_core::xml::{Document, XmlNode, sanitize_id};
 use policy_core::coordinator::controller::{CibWrite, NodeId};
@@ -46,25 +47,6 @@ pub(crate) fn value<'d>(doc: &'d Document, owner: XmlNode, set: &'d str, name: &
 pub(crate) fn option<'d>(doc: &'d Document, names: &[&str]) -> Option<&'d str> {
     let config = doc.path(doc.root(), &["configuration", "crm_config"])?;
     names.iter().find_map(|name| value(doc, config, "cluster_property_set", name))
-}
-
-/// Fencing levels in document order; those that cannot be read are left out.
-pub(crate) fn levels(doc: &Document) -> Vec<Level> {
-    let Some(top) = doc.path(doc.root(), &["configuration", "fencing-topology"]) else { return Vec::new() };
-    doc.children_named(top, "fencing-level")
-        .filter_map(|n| {
-            let target = match (doc.attr(n, "target"), doc.attr(n, "target-pattern"), doc.attr(n, "target-attribute")) {
-                (Some(name), ..) => LevelTarget::Name(name.to_owned()),
-                (_, Some(pattern), _) => LevelTarget::Pattern(pattern.to_owned()),
-                (_, _, Some(name)) => {
-                    LevelTarget::Attribute { name: name.to_owned(), value: doc.attr(n, "target-value")?.to_owned() }
-                }
-                _ => return None,
-            };
-            let devices = doc.attr(n, "devices")?.split(',').map(|d| d.trim().to_owned()).collect();
-            Some(Level { index: doc.attr(n, "index")?.parse().ok()?, target, devices })
-        })
-        .collect()
 }
 
 pub(crate) fn node_attributes(doc: &Document) -> BTreeMap<String, BTreeMap<String, String>> {
