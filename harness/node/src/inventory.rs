@@ -1,13 +1,12 @@
 //! The entries of an inventory: what the operations of agents prove about them, and the form in which they are
 //! recorded.
 
-use crate::context::Context;
 use crate::translate;
 use agents::executor;
 use agents::standard::{AgentName, Call, Parameters, Standard};
 use harness_ownership::inventory::{Entry, State};
 use harness_ownership::{Outcome, Role};
-use policy_core::coordinator::controller::{Operation, Report, op_status};
+use policy_core::coordinator::controller::{Controller, Operation, Report, op_status};
 use policy_core::scheduler::graph::Primitive;
 use policy_core::scheduler::holdings::Holding;
 use serde::{Deserialize, Serialize};
@@ -59,15 +58,15 @@ impl Definition {
     }
 
     /// What a service with this definition holds ([OW-12.1]).
-    pub(crate) fn holding(&self, cx: &Context<'_>) -> Holding {
+    pub(crate) fn holding(&self, controller: &Controller) -> Holding {
         let agent = self.primitive("");
-        Holding::of(&agent, &self.pairs(), cx.controller.agent_meta(&agent).as_deref())
+        Holding::of(&agent, &self.pairs(), controller.agent_meta(&agent).as_deref())
     }
 
     /// For each value that is known to identify its service, whether another definition has that, too.
-    pub(crate) fn compare_identifiers(&self, cx: &Context<'_>, other: &Definition) -> Vec<bool> {
+    pub(crate) fn compare_identifiers(&self, controller: &Controller, other: &Definition) -> Vec<bool> {
         let taken = Holding::taken_by(&other.primitive(""), &other.pairs()).identifiers;
-        self.holding(cx).identifiers.iter().filter(|it| it.is_certain()).map(|it| taken.contains(it)).collect()
+        self.holding(controller).identifiers.iter().filter(|it| it.is_certain()).map(|it| taken.contains(it)).collect()
     }
 
     pub(crate) fn has_parameter(&self, name: &str, value: &str) -> bool {

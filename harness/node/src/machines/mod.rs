@@ -127,7 +127,7 @@ impl Machines {
     /// What the entry of a resource holds, if there is one.
     pub(crate) fn holding(&mut self, cx: &Context<'_>, remote: Option<&str>, name: &str) -> Holding {
         let entry = self.get(remote).and_then(|machine| machine.inventory.entries().get(name));
-        entry.map(|it| it.definition.holding(cx)).unwrap_or_default()
+        entry.map(|it| it.definition.holding(cx.controller)).unwrap_or_default()
     }
 
     /// The names of what may be active on a remote node.
@@ -272,7 +272,7 @@ impl Machines {
                 let (ordered, mut repetition) = (operation.clone(), operation.clone());
                 entry.definition.apply_to(&mut repetition);
                 let may_find_another = matches!(entry.state, State::Inherited | State::Unprobed)
-                    && entry.definition.compare_identifiers(cx, &Definition::of(operation)).contains(&false);
+                    && entry.definition.compare_identifiers(cx.controller, &Definition::of(operation)).contains(&false);
                 machine.probes.insert(operation.call, Probe { ordered, repetition, may_find_another, first: None });
             }
             None => {}

@@ -150,7 +150,7 @@ impl Machines {
         let may_be_it = |(name, other): (&Name, &Definition)| {
             let is_another = base_name(name) != base_name(seen.resource);
             (is_deleted && other.agent.same(&seen.definition.agent))
-                || (is_another && seen.definition.compare_identifiers(cx, other).contains(&true))
+                || (is_another && seen.definition.compare_identifiers(cx.controller, other).contains(&true))
         };
         let Some(Machine { found, inventory, .. }) = self.get(remote) else { return };
         let all = found.iter().filter_map(|name| inventory.entries().get_key_value(name.as_str()));

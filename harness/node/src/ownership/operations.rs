@@ -38,7 +38,10 @@ impl Ownership {
             "migrate_to" => {
                 let target = machine_named(cx, asked.meta("migrate_target").unwrap_or_default());
                 operation.guests.extend(self.with_launcher(cx, &target));
-                self.hold_on_target((target.clone(), operation.resource.clone()), Definition::of(&asked).holding(cx));
+                self.hold_on_target(
+                    (target.clone(), operation.resource.clone()),
+                    Definition::of(&asked).holding(cx.controller),
+                );
                 Task::MigrateTo(target)
             }
             _ => Task::Other,
@@ -50,7 +53,7 @@ impl Ownership {
         }
         if takes_parameters(&asked) {
             let instance = (operation.machine.clone(), operation.resource.clone());
-            self.hold(instance, Some(asked.call), Definition::of(&asked).holding(cx));
+            self.hold(instance, Some(asked.call), Definition::of(&asked).holding(cx.controller));
         }
         self.waiting.insert((operation.machine.clone(), operation.call), asked);
         self.record.request(operation, limit);

@@ -48,7 +48,7 @@ mod tests {
         .unwrap();
         let text = format!("primitive db systemd:db\nprimitive power stonith:fence_dummy\n{configuration}");
         cib_core::crmsh::configure(&mut cib, &text).unwrap();
-        check_in(cib, "n3", 0).err().map(|error| error.to_string()).unwrap_or_default()
+        check_in(cib, "n3", 1_800_000_000).err().map(|error| error.to_string()).unwrap_or_default()
     }
 
     #[test]
