@@ -58,7 +58,7 @@ pub(super) struct Capabilities {
 }
 
 impl Capabilities {
-    fn of(metadata: &Metadata) -> Self {
+    pub(super) fn of(metadata: &Metadata) -> Self {
         let on_target = metadata.actions.iter().filter(|a| a.is_on_target()).map(|a| a.name.clone()).collect();
         // The wrapper for legacy plugins lists `port`, but its plugins take the target as `nodename`. Pacemaker's
         // wrapper calls itself "fence_pcmk" [RA-6.3].

@@ -3,7 +3,7 @@
 //! The agent of a management board, or one with a fixed `plug`, switches the same machine whatever the target is, and
 //! reports success. So such a device fences only the node that the configuration assigns to it.
 
-use super::device::{Device, MetadataState};
+use super::device::{Capabilities, Device, MetadataState};
 use super::parameters;
 use super::topology::{Attributes, sole_target};
 use super::{Fencer, Level, LevelTarget};
@@ -15,7 +15,8 @@ const BOARDS: [&str; 10] = ["alom", "amt", "drac", "idrac", "imm", "ipmilan", "i
 
 /// How an agent learns which machine is meant.
 #[derive(Clone, Debug, Default)]
-pub(super) enum Addressing {
+#[doc(hidden)]
+pub enum Addressing {
     /// Its meta-data cannot be read.
     #[default]
     Unknown,
@@ -38,6 +39,12 @@ pub enum DeviceError {
     /// Its targets are unknown.
     #[error("its agent gives no meta-data, so its targets are unknown. Name them in pcmk_host_list")]
     NoMetadata,
+}
+
+impl From<&Metadata> for Addressing {
+    fn from(metadata: &Metadata) -> Self {
+        Capabilities::of(metadata).addressing
+    }
 }
 
 impl Addressing {
@@ -125,18 +132,18 @@ impl Assignment {
     }
 }
 
-/// The assignment of a device. If no fencer has the meta-data of its agent, the agent's name decides.
+/// The assignment of a device. If the meta-data of its agent is not `known`, the agent's name decides.
 #[doc(hidden)]
 pub fn assignment(
-    fencer: Option<&Fencer>,
+    known: &dyn Fn(&str) -> Option<Addressing>,
     (id, agent, parameters): (&str, &str, &Parameters),
     levels: &[Level],
     nodes: &Attributes,
 ) -> Assignment {
-    match fencer.and_then(|fencer| fencer.agents.get(agent)).map(|agent| &agent.state) {
-        Some(MetadataState::Known(capabilities)) => assigned(&capabilities.addressing, id, parameters, levels, nodes),
-        _ => assigned(&Addressing::usual(agent), id, parameters, levels, nodes),
+    if parameters::names_hosts(parameters) {
+        return Assignment::Unneeded;
     }
+    assigned(&known(agent).unwrap_or_else(|| Addressing::usual(agent)), id, parameters, levels, nodes)
 }
 
 fn assigned(
@@ -156,6 +163,13 @@ fn assigned(
 }
 
 impl Fencer {
+    /// What the meta-data of an agent says, if a device has needed it.
+    #[doc(hidden)]
+    pub fn addressing(&self, agent: &str) -> Option<Addressing> {
+        let MetadataState::Known(capabilities) = &self.agents.get(agent)?.state else { return None };
+        Some(capabilities.addressing.clone())
+    }
+
     /// Whether the device's agent would act on the machine of this target.
     pub(super) fn reaches(&self, device: &Device, target: &str) -> bool {
         let addressing = self.capabilities(device).addressing;

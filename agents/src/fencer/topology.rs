@@ -103,7 +103,7 @@ pub fn levels_of(levels: &[Level], nodes: &Attributes, node: &str) -> Result<Vec
     let matching = |target: &&LevelTarget| match target {
         LevelTarget::Name(_) => false,
         LevelTarget::Pattern(text) => {
-            expression(text).map_err(|error| unreadable = Some(error)).is_ok_and(|it| it.is_match(node))
+            expression_for(text, nodes).map_err(|error| unreadable = Some(error)).is_ok_and(|it| it.is_match(node))
         }
         LevelTarget::Attribute { name, value } => attributes.and_then(|a| a.get(name)).is_some_and(|v| v == value),
     };
@@ -128,6 +128,15 @@ pub(super) fn sole_target<'n>(levels: &[Level], nodes: &'n Attributes, device: &
         |node: &&String| levels_of(levels, nodes, node).is_ok_and(|all| all.concat().iter().any(|id| id == device));
     let mut users = nodes.keys().filter(uses);
     users.next().filter(|_| users.next().is_none()).map(String::as_str)
+}
+
+/// A pattern that is written for Perl, and so matches no node, cannot be understood either.
+fn expression_for(text: &str, nodes: &Attributes) -> Result<Pattern, LevelError> {
+    let pattern = expression(text)?;
+    match pattern.perl_syntax().filter(|_| !nodes.keys().any(|node| pattern.is_match(node))) {
+        Some(part) => Err(LevelError::Pattern { pattern: text.to_owned(), what: format!("'{part}' is Perl's syntax") }),
+        None => Ok(pattern),
+    }
 }
 
 fn expression(text: &str) -> Result<Pattern, LevelError> {
@@ -176,6 +185,14 @@ mod tests {
         assert_eq!(fencer.levels_for("m1").unwrap(), [["m"]]);
         assert_eq!(fencer.levels_for("n2").unwrap(), [["n"]]);
         std::assert_matches!(fencer.levels_for("n3"), Err(LevelError::Pattern { .. }));
+    }
+
+    #[test]
+    fn a_pattern_for_perl_that_matches_no_node_blocks_like_a_bad_one() {
+        let nodes = Attributes::from([("n1".to_owned(), BTreeMap::new())]);
+        let levels = |text: &str| levels_of(&[level(1, LevelTarget::Pattern(text.into()), &["a", "b"])], &nodes, "n1");
+        std::assert_matches!(levels(r"^n\d+$"), Err(LevelError::Pattern { .. }));
+        assert_eq!((levels(r"^n[\d0-9]").unwrap().len(), levels("^m").unwrap().len()), (1, 0));
     }
 
     #[test]

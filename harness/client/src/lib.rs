@@ -21,9 +21,9 @@ mod node;
 pub mod playground;
 mod quorum;
 pub mod resource_agents;
+mod resource_checks;
 #[doc(hidden)]
 pub mod risks;
-mod units;
 
 pub use cleanup::cleanup_requests;
 pub use fencing::{fencing_event, fencing_history};

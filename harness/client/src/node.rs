@@ -277,7 +277,7 @@ impl NodeClient {
     /// Changes the CIB from `before` to `after`. Only the differences are sent, so that changes by others in the
     /// meantime stay.
     pub fn write(&self, before: &Document, after: &Document, client: &str) -> Result<Result<(), Code>, ClientError> {
-        self.check_units(before, after)?;
+        self.check_resources(before, after)?;
         let send = |before: &Document| {
             let Some(patch) = diff_without_version(before, after, Ordered::No) else {
                 return self.confirm_stored(client);

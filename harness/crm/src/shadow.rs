@@ -148,7 +148,8 @@ pub(super) fn commit(session: &mut Session, arguments: &[String]) -> Result {
     let before = session.store.behind.read_configuration().ok();
     let warning = super::commit::ineffective_watchdog(&session.store.behind, before.as_ref(), &content);
     if let Some((live, before)) = session.store.live().zip(before.as_ref()) {
-        live.check_units(before, &content).map_err(|text| format!("failed to commit the {name} shadow CIB: {text}"))?;
+        live.check_resources(before, &content)
+            .map_err(|text| format!("failed to commit the {name} shadow CIB: {text}"))?;
     }
     shadow::commit(content, Part::WithSchema, &session.store.behind, "crm")
         .map_err(|text| format!("failed to commit the {name} shadow CIB: {text}"))?;

@@ -91,7 +91,7 @@ impl ChangeRequest {
                 change::undo(&earlier.configurations.0, &earlier.configurations.1, cib, places)
             }
         };
-        if let Some(Err(error)) = visit.site.watch.source.live().map(|live| live.check_units(cib, &draft.after)) {
+        if let Some(Err(error)) = visit.site.watch.source.live().map(|live| live.check_resources(cib, &draft.after)) {
             draft.refused.get_or_insert_with(|| html! { span lang="en" { (error) } });
         }
         // These would be sent with the rights of the console, not with those of the visitor.

@@ -4,14 +4,20 @@ use super::Fault;
 use crate::cib::fencing::{
     Primitive, Topology, check_parameter, instance_attributes, level, level_elements, primitives,
 };
-use agents::fencer::{Assignment, DeviceError, Fencer, Level, LevelError, LevelTarget, WATCHDOG_DEVICE, assignment};
+use agents::fencer::{
+    Addressing, Assignment, DeviceError, Level, LevelError, LevelTarget, WATCHDOG_DEVICE, assignment,
+};
 use agents::standard::Parameters;
 use cib_core::rules::Rules;
 use cib_core::xml::Document;
 use harness_pattern::{Case, Pattern};
 use std::collections::BTreeMap;
 
+/// Says what the meta-data of an agent declares, if that is at hand.
+type Known<'k> = &'k dyn Fn(&str) -> Option<Addressing>;
+
 /// A configured device.
+#[derive(PartialEq)]
 struct Device<'d> {
     id: &'d str,
     agent: &'d str,
@@ -20,9 +26,9 @@ struct Device<'d> {
 }
 
 impl Device<'_> {
-    fn assignment(&self, topology: &Topology, fencer: Option<&Fencer>) -> Assignment {
+    fn assignment(&self, topology: &Topology, known: Known<'_>) -> Assignment {
         let parameters: Parameters = self.pairs.iter().cloned().collect();
-        assignment(fencer, (self.id, self.agent, &parameters), &topology.levels, &topology.nodes)
+        assignment(known, (self.id, self.agent, &parameters), &topology.levels, &topology.nodes)
     }
 }
 
@@ -49,16 +55,19 @@ pub(super) fn faults(cib: &Document) -> Vec<Fault> {
     let mut faults: Vec<Fault> = level_elements(cib).filter_map(of_level).collect();
     for device in &devices {
         faults.extend(device.pairs.iter().filter_map(judge_parameter).map(|found| fault(device.id, found)));
-        faults.extend(without_target(device, &topology, None));
+        faults.extend(without_target(device, &topology, &|_| None));
     }
     faults
 }
 
-/// The devices to which a change leaves no target, as far as this fencer has the meta-data of their agents.
-pub(crate) fn added_without_target(fencer: &Fencer, before: &Document, after: &Document) -> Vec<Fault> {
-    let find = |cib| {
-        let topology = Topology::of(cib);
-        Vec::from_iter(devices(cib).iter().filter_map(|device| without_target(device, &topology, Some(fencer))))
+/// The devices to which a change leaves no target. `known` is asked only if the change concerns fencing.
+pub fn added_without_target(known: Known<'_>, before: &Document, after: &Document) -> Vec<Fault> {
+    let [before, after] = [before, after].map(|cib| (devices(cib), Topology::of(cib)));
+    if before.0 == after.0 && before.1.levels == after.1.levels {
+        return Vec::new();
+    }
+    let find = |(devices, topology): (Vec<Device<'_>>, Topology)| {
+        Vec::from_iter(devices.iter().filter_map(|device| without_target(device, &topology, known)))
     };
     let mut faults = find(after);
     if !faults.is_empty() {
@@ -68,14 +77,14 @@ pub(crate) fn added_without_target(fencer: &Fencer, before: &Document, after: &D
     faults
 }
 
-fn without_target(device: &Device<'_>, topology: &Topology, fencer: Option<&Fencer>) -> Option<Fault> {
-    let is_missing = device.assignment(topology, fencer) == Assignment::Missing;
+fn without_target(device: &Device<'_>, topology: &Topology, known: Known<'_>) -> Option<Fault> {
+    let is_missing = device.assignment(topology, known) == Assignment::Missing;
     is_missing.then(|| fault(device.id, (DeviceError::OneMachine.to_string(), "it fences no node")))
 }
 
 /// The assignment of each device, by the name of its agent.
 pub(super) fn assignments(cib: &Document, topology: &Topology) -> BTreeMap<String, Assignment> {
-    devices(cib).iter().map(|device| (device.id.to_owned(), device.assignment(topology, None))).collect()
+    devices(cib).iter().map(|device| (device.id.to_owned(), device.assignment(topology, &|_| None))).collect()
 }
 
 /// What is wrong with a parameter of a device, and the effect.
@@ -109,5 +118,5 @@ fn judge(level: &Level, devices: &[Device<'_>], topology: &Topology) -> Option<(
     let part = pattern.perl_syntax().filter(|_| !topology.nodes.keys().any(|node| pattern.is_match(node)))?;
     let problem =
         format!("the pattern '{text}' of the fencing level matches no node: {}", super::patterns::advice(part));
-    Some((problem, "the level has no effect"))
+    Some((problem, "nodes that have no other level are not fenced"))
 }

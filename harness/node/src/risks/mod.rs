@@ -3,13 +3,14 @@
 
 mod acls;
 mod faults;
-pub(crate) mod fencing;
+mod fencing;
 mod patterns;
 pub(crate) mod unfenceable;
 pub mod units;
 mod votes;
 
 pub use faults::Fault;
+pub use fencing::added_without_target;
 pub use patterns::ambiguous_patterns;
 
 use cib_core::xml::Document;

@@ -4,7 +4,7 @@ use super::Services;
 use crate::context::Context;
 use crate::request::durability::Need;
 use crate::request::{Command, Output, Request, Requests, Session, Writer};
-use crate::risks::Fault;
+use crate::risks::{Fault, added_without_target};
 use crate::work::Task;
 use crate::{Asker, RequestError, Sight};
 use agents::fencer;
@@ -93,7 +93,7 @@ impl Services {
         }
         let mut faults = Fault::added(cx.replica.trusted(), &after);
         if faults.is_empty() {
-            faults = crate::risks::fencing::added_without_target(&self.fencer, cx.replica.trusted(), &after);
+            faults = added_without_target(&|agent| self.fencer.addressing(agent), cx.replica.trusted(), &after);
         }
         let problems = faults.iter().map(Fault::to_string).reduce(|all, next| format!("{all}; {next}"));
         problems.map_or(Ok(()), |problems| Err(RequestError::Refused(problems)))?;

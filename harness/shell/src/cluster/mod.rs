@@ -14,6 +14,7 @@ pub(crate) mod release;
 pub(crate) mod remote;
 pub(crate) mod remoted;
 mod settings;
+mod stored_cib;
 pub(crate) mod tools;
 
 pub use super::attributes::{crm_attribute, crm_master};

@@ -2,7 +2,7 @@
 
 use super::printer::Printer;
 use super::settings::{self, BadSetting};
-use super::{in_place, nowayout, tools};
+use super::{in_place, nowayout, stored_cib, tools};
 use crate::ring::conf;
 use crate::ring::logger::{Logger, Terminal};
 use crate::signals;
@@ -75,7 +75,8 @@ pub struct Arguments {
     /// Join or take over a cluster of a Pacemaker release that is later than 2.1.5, and not 3.0.0.
     #[arg(long)]
     untried_pacemaker: bool,
-    /// Only check that the node can use corosync.conf and take over from Pacemaker, which may still run.
+    /// Only check that the node can use corosync.conf and its configuration, and take over from Pacemaker. An earlier
+    /// release or Pacemaker may still run.
     #[arg(long)]
     check: bool,
     /// The node's name; the default is the host's.
@@ -260,13 +261,14 @@ fn check(arguments: &Arguments) -> Result<(), Problem> {
     }
     let takeover = match takes_over(arguments, &conf.config)? {
         true => "can take over Pacemaker's configuration",
-        false if file.is_some_and(|file| file.exists()) && !arguments.state_dir.join("cib.xml").exists() => {
+        false if file.as_ref().is_some_and(|file| file.exists()) && !arguments.state_dir.join("cib.xml").exists() => {
             return Err("Pacemaker's cib.xml is unsigned, lacks this node's id, or has a different cluster-name than \
                 corosync.conf: the node would start without it"
                 .into());
         }
         false => "has nothing to take over from Pacemaker",
     };
+    stored_cib::check(std::iter::once(arguments.state_dir.join("cib.xml")).chain(file))?;
     println!("the node can use {}, and {takeover}", arguments.config.display());
     Ok(())
 }
