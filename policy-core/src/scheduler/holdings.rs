@@ -28,7 +28,7 @@ const KNOWN: [(&str, &str, &str); 14] = [
 ];
 
 /// The value of a parameter that `cibsecret` keeps in a file.
-const SECRET: &str = "lrm://";
+pub(super) const SECRET: &str = "lrm://";
 
 /// A parameter with its value, or the name of a unit.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

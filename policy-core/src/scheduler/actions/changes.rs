@@ -182,7 +182,8 @@ fn check_entry(m: &mut Model, r: ResourceIx, node: NodeIx, entry: EntryIx) -> bo
         Task::Monitor | Task::MigrateFrom | Task::Promote | Task::Demote if interval_ms == 0 => Task::Start,
         task => task,
     };
-    if m.sanitized && result != Match::Same && digest::only_private_changed(m, r, node, entry) {
+    let is_private = m.sanitized && result != Match::Same && digest::only_private_changed(m, r, node, entry);
+    if is_private && (!m.strict.enabled || digest::hides_private(m, r, node, entry)) {
         let magic = m[entry].magic_text.map_or("", |magic| m.text(magic)).to_owned();
         let text = format!(
             "Only 'private' parameters to {}-interval {} for {} on {} changed: {magic}",

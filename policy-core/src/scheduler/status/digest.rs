@@ -2,6 +2,7 @@
 
 use crate::scheduler::actions;
 use crate::scheduler::config::{self, FEATURE_SET};
+use crate::scheduler::holdings::SECRET;
 use crate::scheduler::model::{
     Entry, EntryIx, Model, NodeIx, ResourceFlags, ResourceIx, Symbol, Symbols, Task, TextMap, sym,
 };
@@ -275,6 +276,17 @@ pub(crate) fn only_private_changed(m: &Model, r: ResourceIx, node: NodeIx, entry
     let (Some(task), Some(recorded)) = (e.task, e.secure_digest) else { return false };
     let known = m.digests.get(&(r, task, e.interval_ms, node)).and_then(|known| known.secure.as_deref());
     known == Some(m.text(recorded))
+}
+
+/// Whether the configuration hides the private parameters of an entry: one is masked, as in a report, or `cibsecret`
+/// keeps them all.
+pub(crate) fn hides_private(m: &mut Model, r: ResourceIx, node: NodeIx, entry: EntryIx) -> bool {
+    let parameters = config::parameters(m, r, Some(node));
+    let names = Vec::from_iter(m[entry].secure_params.into_iter().flat_map(|list| listed(m.text(list))));
+    let private = parameters.iter().filter(|&(name, _)| names.contains(&m.text(name)));
+    let values = Vec::from_iter(private.map(|(_, value)| m.text(value)));
+    values.iter().any(|value| value.starts_with("****") && value.bytes().all(|it| it == b'*'))
+        || !values.is_empty() && values.iter().all(|&value| value == SECRET)
 }
 
 /// The digests of a fence device's unfencing of a node [ST-16.9]: over all parameters, and without private ones.
