@@ -27,7 +27,7 @@ use self::withdrawals::Withdrawals;
 use super::choice::{self, Choice};
 use super::history::History;
 use super::identity::Claim;
-use super::message::{Decoded, Message, MessageError, Offer};
+use super::message::{Decoded, Message, MessageError, Offer, Written};
 use super::progress::Progress;
 use super::store::{self, Finding, Stored};
 use super::term::Term;
@@ -272,7 +272,7 @@ impl Replica {
             if self.phase == Phase::Synchronized && self.primary() == Some(self.config.member) && self.peers.len() > 1 {
                 let message = Message::Check { version: self.cib.version(), digest: self.cib.digest() };
                 let fingerprint = (self.cib.table_len() > ELEMENTS_PER_DELAY).then(|| fingerprint(&self.cib));
-                let check = Decoded { message, fingerprint, claim: None, term: None, history: None };
+                let check = Decoded { message, fingerprint, claim: None, term: None, history: None, tentative: None };
                 self.outputs.push_back(Output::Broadcast(check.encode()));
             }
         }
@@ -421,6 +421,7 @@ impl Replica {
         self.offers.clear();
         self.terms.clear();
         self.histories.clear();
+        self.minority.offered.clear();
         self.choice = None;
         self.cluster.claims.clear();
         self.cluster.verdict = None;
@@ -435,7 +436,8 @@ impl Replica {
         let (version, digest, authority) = (self.cib.version(), self.cib.digest(), self.authority);
         let offer = Offer { round: self.round, version, digest, authority, applied: self.applied.clone() };
         let (claim, term, history) = (self.cluster.claim(), Some(self.term), self.history().cloned());
-        let offer = Decoded { message: Message::Offer(offer), fingerprint: None, claim, term, history };
+        let tentative = self.tentative_to_offer();
+        let offer = Decoded { message: Message::Offer(offer), fingerprint: None, claim, term, history, tentative };
         self.outputs.push_back(Output::Broadcast(offer.encode()));
     }
 
@@ -464,13 +466,14 @@ impl Replica {
         }
     }
 
-    fn take(&mut self, now: Duration, from: MemberId, Decoded { message, fingerprint, claim, term, history }: Decoded) {
+    fn take(&mut self, now: Duration, from: MemberId, decoded: Decoded) {
+        let Decoded { message, fingerprint, claim, term, history, tentative } = decoded;
         match message {
             Message::Request { origin, view, number, request } => {
                 self.deliver_request(now, from, (origin, view, number), Cow::Owned(*request));
             }
             Message::Stored { round, origin, number } => self.stored(now, from, round, origin, number),
-            Message::Offer(offer) => self.offer(now, from, offer, claim, (term, history)),
+            Message::Offer(offer) => self.offer(now, from, offer, claim, (term, history, tentative)),
             Message::Sync { round, document, applied } => self.sync(now, from, round, *document, applied),
             Message::Check { version, digest } => self.check(from, version, &digest, fingerprint),
             Message::Diverged { version, .. } => {
@@ -652,7 +655,7 @@ impl Replica {
         from: MemberId,
         offer: Offer,
         claim: Option<Claim>,
-        (term, history): (Option<Term>, Option<History>),
+        (term, history, tentative): (Option<Term>, Option<History>, Option<Written>),
     ) {
         if history.is_none() {
             self.note_missing_history(from, offer.authority);
@@ -664,6 +667,7 @@ impl Replica {
         self.offers.insert(from, offer);
         self.terms.extend(term.map(|term| (from, term)));
         self.histories.extend(history.map(|history| (from, history)));
+        self.minority.offered.extend(tentative.map(|pairs| (from, pairs)));
         self.cluster.claims.extend(claim.filter(|_| self.cluster.label.is_some()).map(|claim| (from, claim)));
         // Every offer is needed, since any member may hold the only copy of an acknowledged change. Identities are
         // compared before versions, or another cluster's higher epoch would overwrite this configuration.
@@ -738,9 +742,7 @@ impl Replica {
         self.keep_if_discarded(&fresh, choice);
         let configuration = |v: Version| (v.admin_epoch, v.epoch);
         let is_behind = self.history().is_some_and(|own| !own.contains(&choice.history));
-        if !is_behind && self.has_run_after(choice.owner) {
-            self.minority.changes.iter_mut().for_each(|change| change.overrule(&fresh));
-        }
+        self.overrule_earlier_agents(&fresh);
         if is_behind
             || self.term.is_before(choice.term)
             || configuration(fresh.version()) > configuration(self.cib.version())
@@ -765,15 +767,10 @@ impl Replica {
         }
     }
 
-    /// Whether the offers show that this member has had quorum later than that one.
-    fn has_run_after(&self, other: MemberId) -> bool {
-        let authority = |member| self.offers.get(&member).map(|offer| offer.authority);
-        authority(self.config.member) > authority(other)
-    }
-
     fn synchronized(&mut self, now: Duration, owner: Option<MemberId>) {
         self.phase = Phase::Synchronized;
         self.minority.outdated = true;
+        self.yield_to_later_agents();
         self.take_identity(now);
         self.offers.clear();
         self.choice = None;

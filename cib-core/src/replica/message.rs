@@ -89,7 +89,12 @@ pub struct Decoded {
     pub(super) term: Option<Term>,
     /// The same.
     pub(super) history: Option<History>,
+    /// The same, if two quorums may have no member in common.
+    pub(super) tentative: Option<Written>,
 }
+
+/// The ids and names of the pairs that a member has changed tentatively.
+pub(super) type Written = Vec<(String, String)>;
 
 impl Decoded {
     pub(super) fn encode(&self) -> Vec<u8> {
@@ -103,6 +108,14 @@ impl Decoded {
         if let Some(history) = &self.history {
             doc.set_attr(doc.root(), "history", history.to_string().trim_start());
         }
+        if let Some(pairs) = &self.tentative {
+            let list = doc.append(doc.root(), "tentative");
+            for (id, name) in pairs {
+                let pair = doc.append(list, "nvpair");
+                doc.set_attr(pair, "id", id);
+                doc.set_attr(pair, "name", name);
+            }
+        }
         if let Some(fingerprint) = self.fingerprint {
             doc.set_attr(doc.root(), "fingerprint", &format!("{fingerprint:016x}"));
         }
@@ -115,7 +128,9 @@ impl Decoded {
         let claim = doc.attr(doc.root(), "cluster").and_then(Claim::decode);
         let term = doc.attr(doc.root(), "term").and_then(|text| text.parse().ok()).map(Term);
         let history = doc.attr(doc.root(), "history").and_then(History::parse);
-        Ok(Decoded { message: Message::of_document(doc)?, fingerprint, claim, term, history })
+        let read = |pair| Some((doc.id(pair)?.to_owned(), doc.attr(pair, "name")?.to_owned()));
+        let tentative = doc.child(doc.root(), "tentative").map(|list| doc.children(list).filter_map(read).collect());
+        Ok(Decoded { message: Message::of_document(doc)?, fingerprint, claim, term, history, tentative })
     }
 }
 

@@ -103,11 +103,10 @@ impl Tentative {
         (has_it || present == self.base.as_deref()).then_some(has_it)
     }
 
-    /// Makes this change replace the value that `cib` has, instead of conflicting with it.
-    pub(super) fn overrule(&mut self, cib: &Document) {
-        if self.name != super::DISCARDED && self.is_in(cib).is_none() {
-            self.base = Tentative::all(cib).into_iter().find(|it| it.id == self.id).and_then(|it| it.value);
-        }
+    /// The record that there are tentative changes of other things, which cannot be repeated. No node has it.
+    pub(super) fn of_others() -> Tentative {
+        let [node, name, id, kind, set] = ["-", "other-settings", "-", "other", "-"].map(str::to_owned);
+        Tentative { node, name, value: None, base: None, id, kind, set }
     }
 
     /// The request that makes this change.

@@ -176,6 +176,45 @@ fn between_agents_the_member_that_ran_last_wins() {
 }
 
 #[test]
+fn the_member_that_ran_last_keeps_the_values_of_a_name_that_it_found_right() {
+    for is_changed_by_client in [false, true] {
+        let mut c = Cluster::after([]);
+        let elsewhere = |value| {
+            let mut section = Document::new("crm_config");
+            let root = section.root();
+            pairs::put(&mut section, root, "cluster_property_set", "p", "data", value);
+            Request::new(Operation::Modify).section("crm_config").input(section)
+        };
+        c.run_alone(0);
+        [set("data", "outdated"), elsewhere("first"), set("score", "5")]
+            .into_iter()
+            .for_each(|it| c.agent_writes(0, it));
+        if is_changed_by_client {
+            c.client_writes(0, set("room", "by hand"));
+        }
+        c.run_alone(1);
+        c.agent_writes(1, elsewhere("second"));
+        c.reunite();
+        let room = is_changed_by_client.then_some("by hand");
+        assert_eq!(["data", "score", "room"].map(|name| c.value(0, name)), [Some("old"), Some("5"), room]);
+        assert_eq!(c.replicas[&0].cib().select("//crm_config//nvpair[@value='second']").len(), 1);
+    }
+}
+
+#[test]
+fn an_agents_write_that_cannot_be_repeated_is_reported_if_its_copy_loses() {
+    let mut c = Cluster::after([]);
+    c.run_alone(0);
+    c.client_writes(0, set("data", "by hand"));
+    c.run_alone(1);
+    let ban = Document::parse("<rsc_location id='ban' rsc-pattern='db' node='n1' score='-INFINITY'/>").unwrap();
+    c.agent_writes(1, Request::new(Operation::Create).section("constraints").input(ban));
+    c.reunite();
+    assert_eq!(c.value(1, "data"), Some("by hand"));
+    assert!(c.disks[&1].contains("discarded-configuration") && !c.disks[&1].contains("other-settings"));
+}
+
+#[test]
 fn an_agents_write_that_a_client_has_undone_stays_undone() {
     let mut c = Cluster::after([]);
     c.run_alone(1);

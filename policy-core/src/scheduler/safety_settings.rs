@@ -7,8 +7,8 @@ use cib_core::xml::Document;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The names of the safety settings that a change makes stricter. A CIB that cannot be read starts nothing, so it has
-/// none.
-pub fn tightened(before: &Document, after: &Document, options: &Options) -> Vec<String> {
+/// none. If only one node is `absent`, its own fencing levels do not count, because it does not fence itself.
+pub fn tightened(before: &Document, after: &Document, options: &Options, absent: &[String]) -> Vec<String> {
     let read = |cib: &Document| Model::read(&prepare(cib.clone()).ok()?, options).ok().filter(|m| !m.unreadable);
     let Some((mut old, mut new)) = read(before).zip(read(after)) else { return Vec::new() };
     let (old, mut allowed) = (allowances(&mut old), allowances(&mut new));
@@ -18,7 +18,11 @@ pub fn tightened(before: &Document, after: &Document, options: &Options) -> Vec<
     }
     allowed.retain(|name, now| old.get(name).is_some_and(|earlier| *earlier > *now));
     let known = joint_levels(before);
-    let levels = joint_levels(after).into_iter().filter(|(level, _)| !known.contains_key(level));
+    let is_new = |(target, devices): &Level<'_>| {
+        let is_own = matches!(absent, [node] if target[0].is_some_and(|it| it.eq_ignore_ascii_case(node)));
+        !is_own && !known.keys().any(|old| old.0 == *target && old.1.is_superset(devices))
+    };
+    let levels = joint_levels(after).into_iter().filter(|(level, _)| is_new(level));
     allowed.into_keys().chain(levels.map(|(_, id)| format!("fencing level {id}"))).collect()
 }
 
@@ -55,8 +59,11 @@ fn allowances(m: &mut Model) -> BTreeMap<String, i64> {
     all
 }
 
+/// The attributes that name the target of a fencing level, and its devices.
+type Level<'d> = ([Option<&'d str>; 4], BTreeSet<&'d str>);
+
 /// The ids of the fencing levels that need several devices, as for two power supplies, by their target and devices.
-fn joint_levels(cib: &Document) -> BTreeMap<([Option<&str>; 4], BTreeSet<&str>), &str> {
+fn joint_levels(cib: &Document) -> BTreeMap<Level<'_>, &str> {
     let levels = cib.path(cib.root(), &["configuration", "fencing-topology"]).into_iter();
     let read = |level| {
         let target = ["target", "target-pattern", "target-attribute", "target-value"].map(|it| cib.attr(level, it));
@@ -76,7 +83,7 @@ mod tests {
             cib_core::crmsh::configure(&mut cib, &format!("node 1: n1\n{}", text.replace("; ", "\n"))).unwrap();
             cib
         };
-        tightened(&cib(before), &cib(after), &Options::default())
+        tightened(&cib(before), &cib(after), &Options::default(), &["n2".to_owned()])
     }
 
     #[test]
@@ -103,6 +110,12 @@ mod tests {
     #[test]
     fn deletions_and_fewer_copies_do_not_count() {
         assert_eq!(tightened_by("primitive a Dummy meta requires=nothing", ""), [""; 0]);
+        let levels = |text| {
+            format!(
+                "node 2: n2; primitive a stonith:x; primitive b stonith:x; primitive c stonith:x; fencing_topology {text}"
+            )
+        };
+        assert_eq!(tightened_by(&levels("n1: a,b,c n2: a,b"), &levels("n1: a,b n2: a,b a,c")), [""; 0]);
         let clone = "primitive a Dummy; clone c a";
         assert_eq!(tightened_by(&format!("{clone} meta clone-max=3"), &format!("{clone} meta clone-max=2")), [""; 0]);
         assert_eq!(tightened_by(&format!("node 2: n2; {clone}"), clone), [""; 0]);

@@ -14,6 +14,7 @@ impl Replica {
         let is_continued = self.term != Term::UNKNOWN && self.term <= choice.term;
         let is_contained = choice.history.surely_contains(&self.history)
             || (choice.history.has_forgotten(&self.history) && is_continued);
+        let is_contained = !self.loses_other_changes(winner) && is_contained;
         if !self.config.quorum_for_configuration || is_contained || text(winner) == text(&self.cib) {
             return;
         }

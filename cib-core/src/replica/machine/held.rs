@@ -67,6 +67,7 @@ impl Replica {
     pub(super) fn send_postponed(&mut self) {
         for (id, request) in core::mem::take(&mut self.postponed) {
             if self.may_change(&request) {
+                let request = self.resumed(id, request);
                 let number = self.next_number;
                 self.next_number += 1;
                 self.unanswered.extend(id.map(|id| (number, id)));

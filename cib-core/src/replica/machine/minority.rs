@@ -1,14 +1,16 @@
 //! Keeps the writes of agents from deciding a merge [CB-14.10]. They are tentative while this member has no quorum, or
 //! while absent nodes can have one of their own, and are committed afterwards.
 //!
-//! Only the writer knows of this. The other members see ordinary requests, so they may run any release.
+//! Only the writer repeats them. The other members see ordinary requests, so they may run any release.
 
+use core::cmp::Ordering;
 use core::time::Duration;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Replica;
 use crate::cib::{Code, Holder, Operation, Request};
+use crate::replica::message::Written;
 use crate::replica::tickets::Withdrawal;
 use crate::replica::{DISCARDED, MemberId, Output, Phase, RequestId, Tentative};
 use crate::xml::{Document, Style};
@@ -25,6 +27,10 @@ pub(super) struct Minority {
     pub(super) changes: Vec<Tentative>,
     /// Whether the configuration, the membership or quorum has changed since they were compared with the copy.
     pub(super) outdated: bool,
+    /// Those that the members have named in their offers.
+    pub(super) offered: BTreeMap<MemberId, Written>,
+    /// The unanswered requests of agents that were not tentative when they were made.
+    of_agents: BTreeSet<RequestId>,
     /// Requests that are tried as usual first.
     fallbacks: BTreeMap<RequestId, Request>,
     /// Those that were sent as tentative, and are not applied yet.
@@ -56,9 +62,12 @@ impl Replica {
     #[doc(hidden)]
     pub fn handle_agent_request(&mut self, now: Duration, id: RequestId, request: Request, may_lack_quorum: bool) {
         let is_allowed = || self.is_authoritative() || (may_lack_quorum && self.may_be_tentative(&request));
-        if !self.rivals.is_empty() && is_allowed() && Withdrawal::all(&self.cib, &request).is_empty() {
-            self.submit_tentative(id, request);
-        } else if may_lack_quorum {
+        let withdraws = !Withdrawal::all(&self.cib, &request).is_empty();
+        if !self.rivals.is_empty() && is_allowed() && !withdraws {
+            return self.submit_tentative(id, request);
+        }
+        self.minority.of_agents.extend((!withdraws).then_some(id));
+        if may_lack_quorum {
             self.handle_tentative(now, id, request);
         } else {
             self.handle_request(now, id, request);
@@ -66,8 +75,73 @@ impl Replica {
     }
 
     fn submit_tentative(&mut self, id: RequestId, request: Request) {
+        let request = self.as_tentative(id, request);
+        self.submit(id, request);
+    }
+
+    fn as_tentative(&mut self, id: RequestId, request: Request) -> Request {
         self.minority.sent.insert(id);
-        self.submit(id, Request { client: self.config.own_clients.first().cloned(), ..request });
+        Request { client: self.config.own_clients.first().cloned(), ..request }
+    }
+
+    /// A request that has waited for a new membership, in which an agent's may have to be tentative.
+    pub(super) fn resumed(&mut self, id: Option<RequestId>, request: Request) -> Request {
+        match id.filter(|id| self.minority.of_agents.contains(id) && !self.rivals.is_empty()) {
+            Some(id) => self.as_tentative(id, request),
+            None => request,
+        }
+    }
+
+    /// The changes that agents have made, as opposed to the records that this module adds.
+    fn changes_of_agents(&self) -> impl Iterator<Item = &Tentative> {
+        self.minority.changes.iter().filter(|it| it.name != DISCARDED && **it != Tentative::of_others())
+    }
+
+    pub(super) fn tentative_to_offer(&self) -> Option<Written> {
+        let pairs = self.changes_of_agents().map(|it| (it.id.clone(), it.name.clone()));
+        (self.voters.is_none() && self.config.quorum_for_configuration).then(|| pairs.collect())
+    }
+
+    /// What was offered by the members that last had quorum before this one, or after it. Release 0.6.0 offers nothing.
+    fn offered_by(&self, order: Ordering) -> Vec<Option<&Written>> {
+        let own = self.offers.get(&self.config.member).filter(|_| self.voters.is_none());
+        let members =
+            self.offers.iter().filter(|(_, it)| own.is_some_and(|own| it.authority.cmp(&own.authority) == order));
+        members.map(|(member, _)| self.minority.offered.get(member)).collect()
+    }
+
+    /// `fresh` is about to replace this copy. For each name that agents have written here, this copy's values replace
+    /// those that agents have written on a side that ran earlier. An agent skips a value that it finds to be right.
+    pub(super) fn overrule_earlier_agents(&mut self, fresh: &Document) {
+        let earlier = self.offered_by(Ordering::Less);
+        let names = BTreeSet::from_iter(self.changes_of_agents().map(|it| &it.name));
+        if earlier.is_empty() || names.is_empty() {
+            return;
+        }
+        let is_offered = |id: &str| earlier.iter().any(|all| all.is_none_or(|all| all.iter().any(|it| it.0 == id)));
+        let mut changes = Tentative::since(Tentative::all(fresh), &self.cib);
+        changes.retain(|it| names.contains(&it.name) && is_offered(&it.id));
+        self.minority.changes.retain(|known| changes.iter().all(|it| it.id != known.id));
+        self.minority.changes.extend(changes);
+    }
+
+    /// Drops the changes of the names that agents have written on a side that ran later.
+    pub(super) fn yield_to_later_agents(&mut self) {
+        let later = self.offered_by(Ordering::Greater);
+        let is_offered = |it: &&Tentative| later.iter().flatten().copied().flatten().any(|pair| pair.1 == it.name);
+        for change in Vec::from_iter(self.changes_of_agents().filter(is_offered).cloned()) {
+            self.supersede(change);
+        }
+    }
+
+    /// Whether replacing this copy by the `winner` ends tentative changes that cannot be repeated.
+    pub(super) fn loses_other_changes(&mut self, winner: &Document) -> bool {
+        let record = Tentative::of_others();
+        let loses = self.minority.changes.contains(&record) && other_settings(winner) != other_settings(&self.cib);
+        if loses {
+            self.forget_tentative(&record);
+        }
+        loses
     }
 
     /// Whether this copy has every change that a quorum has acknowledged.
@@ -87,6 +161,7 @@ impl Replica {
             }
             return None;
         }
+        self.minority.of_agents.remove(&id);
         if self.minority.sent.remove(&id) && result.is_ok() {
             // Its effect came with a copy, so there is no record of it.
             return Some(Output::Reply { id, result: Err(Code::Ecomm), output: None });
@@ -112,15 +187,16 @@ impl Replica {
             && without_attributes(&after) == without_attributes(&self.cib)
     }
 
-    /// The attributes before a request, if that is a tentative one of this member.
-    pub(super) fn before_tentative(&mut self, from: MemberId, number: u64) -> Option<Vec<Tentative>> {
+    /// The attributes and the other settings before a request, if that is a tentative one of this member.
+    pub(super) fn before_tentative(&mut self, from: MemberId, number: u64) -> Option<(Vec<Tentative>, Vec<String>)> {
         let id = self.unanswered.get(&number).filter(|_| from == self.config.member)?;
-        self.minority.sent.remove(id).then(|| Tentative::all(&self.cib))
+        self.minority.sent.remove(id).then(|| (Tentative::all(&self.cib), other_settings(&self.cib)))
     }
 
     /// Records what that request has changed. It is stored with the document, before the reply.
-    pub(super) fn note_tentative(&mut self, before: Vec<Tentative>) {
-        for change in Tentative::since(before, &self.cib) {
+    pub(super) fn note_tentative(&mut self, (before, others): (Vec<Tentative>, Vec<String>)) {
+        let others = (others != other_settings(&self.cib)).then(Tentative::of_others);
+        for change in Tentative::since(before, &self.cib).into_iter().chain(others) {
             match self.minority.changes.iter_mut().find(|known| known.id == change.id) {
                 Some(known) => known.value = change.value,
                 None => self.minority.changes.push(change),
@@ -151,6 +227,8 @@ impl Replica {
         }
         for change in self.minority.changes.clone() {
             match change.is_in(&self.cib) {
+                None if change == Tentative::of_others() && self.may_commit() => self.forget_tentative(&change),
+                None if change == Tentative::of_others() => {}
                 // The coordinator adds the node when it joins.
                 None if change.name == DISCARDED && change.lacks_node(&self.cib) => {}
                 None => self.supersede(change),
@@ -190,6 +268,13 @@ impl Replica {
         self.minority.outdated = true;
         self.unsaved = true;
     }
+}
+
+/// The sections of the configuration in which no tentative change is repeated, as text.
+fn other_settings(cib: &Document) -> Vec<String> {
+    let sections = cib.child(cib.root(), "configuration").into_iter().flat_map(|all| cib.children(all));
+    let others = sections.filter(|&it| !matches!(cib.name(it), "nodes" | "crm_config"));
+    others.map(|section| cib.write_node(section, Style::Compact)).collect()
 }
 
 /// The sections of a document as text, without the permanent attributes of nodes.

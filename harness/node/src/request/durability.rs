@@ -71,6 +71,10 @@ pub(crate) struct Durability {
     /// The need of a safety setting that is in effect, but was not acknowledged. Repeating it changes nothing, and has
     /// the same need.
     unmet: Option<Need>,
+    /// Whether all nodes are present, and have stored the configuration.
+    is_complete: bool,
+    /// The configuration with which the absent nodes have left. A setting may return to what it is there.
+    shared: Option<Document>,
 }
 
 #[derive(Clone, Debug)]
@@ -99,7 +103,13 @@ impl Durability {
         let need = Need::to_bind_all(cx);
         let is_majority_enough = need == Need::EveryQuorum && cx.config.voters().is_some() && !has_rivals(cx);
         let is_checked = !is_majority_enough && !cx.is_beside_pacemaker();
-        let settings = if is_checked { tightened(cx.cib(), after, &cx.scheduling()) } else { Vec::new() };
+        let away = Vec::from_iter(absent(cx).into_iter().map(|id| cx.name_of(id)));
+        let stricter_than = |before: &Document| tightened(before, after, &cx.scheduling(), &away);
+        let mut settings = if is_checked { stricter_than(cx.cib()) } else { Vec::new() };
+        if let Some(shared) = self.shared.as_ref().filter(|_| !settings.is_empty()) {
+            let unknown = stricter_than(shared);
+            settings.retain(|setting| unknown.contains(setting));
+        }
         let Some(setting) = settings.first() else { return Ok(Some(Need::Members)) };
         // Without quorum, the replica refuses it for that reason.
         if !has_rivals(cx) || !cx.may_act() {
@@ -145,6 +155,13 @@ impl Durability {
 
     /// Call this when the members or the health of their disks have changed.
     pub(crate) fn review(&mut self, cx: &Context<'_>) {
+        let (was_complete, is_absent) = (self.is_complete, !absent(cx).is_empty());
+        self.is_complete = !is_absent && able_others(cx).1 && cx.has_coordinator() && self.unmet.is_none();
+        if !is_absent {
+            self.shared = None;
+        } else if was_complete && self.changes.is_empty() {
+            self.shared = Some(crate::cib::configuration_of(cx.cib()));
+        }
         self.unmet.take_if(|need| {
             let (mut holders, is_complete) = able_others(cx);
             holders.insert(cx.config.id);

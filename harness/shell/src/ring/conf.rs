@@ -27,7 +27,7 @@ enum CheckError {
     #[error("nodes {other} and {node} have the same ring{link}_addr, {address}")]
     DuplicateAddress { other: u32, node: u32, link: u8, address: std::net::IpAddr },
     #[error(
-        "nothing is encrypted, so passwords would cross the network in plain text, and any sender would be a member. \
+        "nothing is encrypted, so passwords would cross the network in plain text. \
         To encrypt, give all nodes one key from `corosync-keygen`, and `secauth: on` in totem {{}}. To run without \
         encryption, add `crypto_cipher: none` there"
     )]

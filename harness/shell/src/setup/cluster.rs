@@ -63,9 +63,7 @@ impl Cluster {
             eprintln!("WARNING: after this change, {warning}");
         }
         let nodes = machines_of(&config);
-        if config.quorum.two_node && !self.config.quorum.two_node && nodes.len() == 2 && service::runs() {
-            delay_fencing(nodes.iter().map(|node| &node.name).min().ok_or(SetupError::NoNodes)?)?;
-        }
+        self.prepare_for(&config)?;
         let stay: Vec<Located> =
             self.nodes.iter().filter(|old| nodes.iter().any(|new| new.name == old.name)).cloned().collect();
         match Members::reach(&socket_path())
@@ -91,6 +89,24 @@ impl Cluster {
             Err(error) => return Err(error.into()),
         }
         (self.text, self.config, self.nodes) = (text, config, nodes);
+        Ok(())
+    }
+
+    /// Adds the delay of fencing that two nodes need, if the cluster is to get `two_node`.
+    pub(super) fn prepare_for(&self, config: &Config) -> Result<(), Problem> {
+        let mut names = Vec::from_iter(machines_of(config).into_iter().map(|node| node.name));
+        names.sort();
+        let ([first, second], true) = (&names[..], config.quorum.two_node && !self.config.quorum.two_node) else {
+            return Ok(());
+        };
+        let mut devices = Vec::new();
+        if service::runs() {
+            cib::edit(|cib| delay::add(cib, [first, second]).map(|changed| devices = changed))?;
+        }
+        for device in devices {
+            let time = delay::DELAY.1;
+            println!("{device} now waits {time} before it fences {first}, so that two nodes cannot fence each other.");
+        }
         Ok(())
     }
 
@@ -121,18 +137,6 @@ impl Cluster {
         }
         Ok(())
     }
-}
-
-fn delay_fencing(node: &str) -> Result<(), Problem> {
-    let mut devices = Vec::new();
-    cib::edit(|cib| delay::add(cib, node).map(|changed| devices = changed))?;
-    for device in devices {
-        println!(
-            "{device} now waits {} before it fences {node}, so that two nodes cannot fence each other.",
-            delay::DELAY.1
-        );
-    }
-    Ok(())
 }
 
 /// Runs a line of the cluster shell on the running cluster. Its words have no blanks.

@@ -35,7 +35,14 @@ pub(super) fn add(arguments: &Arguments, cluster: &mut Cluster) -> Result<bool, 
             eprintln!("The cluster has not changed.");
             return Ok(false);
         }
-        text.map(|text| cluster.change(text, !start)).transpose()?;
+        text.map(|text| cluster.change(text, !start)).transpose().inspect_err(|_| {
+            if has_files {
+                eprintln!(
+                    "{} keeps its files for the next attempt. `metronome setup --leave` there removes them.",
+                    node.name
+                );
+            }
+        })?;
         if arguments.hand_over {
             println!("{}", serde_json::to_string(&bundle)?);
             return Ok(true);
@@ -112,9 +119,12 @@ pub(super) fn remove(machines: &[Machine], cluster: &mut Cluster) -> Result<(), 
     for node in gone {
         let (name, left) = (&node.name, cluster.nodes.len() - 1);
         let text = corosync_conf::without_node(&cluster.text, name, left);
-        if check(&text, &host())?.nodes.len() != left {
+        let config = check(&text, &host())?;
+        if config.nodes.len() != left {
             return Err(UNUSUAL.into());
         }
+        // This needs quorum, which may end when the node leaves.
+        cluster.prepare_for(&config)?;
         let stopped = match cluster.transport {
             Transport::Ssh => transport::ssh(&transport::target(&node), name, &["--leave"], b"", &mut |line| {
                 transport::say(name, line)

@@ -128,10 +128,11 @@ pub(super) fn target(machine: &Located) -> String {
 /// A command by ssh runs without the profile that adds the folder of `cargo install` to `PATH`.
 const WITH_CARGO: &str = r#"env PATH="$PATH":"$HOME"/.cargo/bin"#;
 
-/// Prints the release of the other machine, and waits for a line before it runs `metronome setup` with its arguments.
+/// Prints the release of the other machine, and runs `metronome setup` with its arguments unless that is
+/// [outdated](Outdated).
 const SCRIPT: &str = concat!(
     r#"v=$(metronome --version) && echo "release: metronome ${v#metronome }" && "#,
-    r#"read -r go && exec metronome setup "$@""#
+    r#"case ${v#metronome } in 0.[0-5].*) exit 1;; esac && exec metronome setup "$@""#
 );
 
 /// Runs `metronome setup WORDS` on another machine with this input. `on_line` gets the lines of its output. `ssh`
@@ -164,21 +165,16 @@ fn run_setup(
     command.args(words.map(|word| cib_core::quoting::shell(word).into_owned()));
     let child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
     let mut child = child.map_err(|error| SetupError::Ssh { error })?;
+    // An error means that it has ended. Its status says why.
+    let _ = child.stdin.take().map(|mut stdin| stdin.write_all(input));
     let mut supported = Ok(());
     let lines = child.stdout.take().into_iter().flat_map(|stdout| BufReader::new(stdout).split(b'\n'));
     for line in lines.map_while(Result::ok) {
         let line = String::from_utf8_lossy(&line);
         // A login script may have printed something first.
-        if let Some((_, version)) = line.split_once("release: metronome ")
-            && let Some(mut stdin) = child.stdin.take()
-        {
-            supported = Outdated::check(name, version.trim_end());
-            if supported.is_ok() {
-                // An error means that it has ended. Its status says why.
-                let _ = stdin.write_all(&[b"\n", input].concat());
-            }
-        } else {
-            on_line(line.trim_end());
+        match line.split_once("release: metronome ") {
+            Some((_, version)) => supported = Outdated::check(name, version.trim_end()),
+            None => on_line(line.trim_end()),
         }
     }
     let status = child.wait().map_err(|error| SetupError::Ssh { error })?;
