@@ -9,6 +9,7 @@ use super::topology::{Attributes, sole_target};
 use super::{Fencer, Level, LevelTarget};
 use crate::standard::metadata::is_true;
 use crate::standard::{Metadata, Parameters};
+use std::collections::BTreeSet;
 
 /// The usual agents whose meta-data has `port_as_ip`, besides those for iLO.
 const BOARDS: [&str; 10] = ["alom", "amt", "drac", "idrac", "imm", "ipmilan", "ipmilanplus", "redfish", "rsa", "rsb"];
@@ -36,6 +37,12 @@ pub enum DeviceError {
     /// It has no target.
     #[error("its agent switches one machine, and nothing says which node that is. Name the node in pcmk_host_list")]
     OneMachine,
+    /// It has too many targets.
+    #[error(
+        "its agent always switches the same machine, but its list or map names another node, or several. Make one \
+        device for each node, or replace plug by pcmk_host_map"
+    )]
+    OtherMachines,
     /// Its targets are unknown.
     #[error("its agent gives no meta-data, so its targets are unknown. Name them in pcmk_host_list")]
     NoMetadata,
@@ -50,7 +57,8 @@ impl From<&Metadata> for Addressing {
 impl Addressing {
     pub(super) fn of(metadata: &Metadata, host_argument: Option<&'static str>) -> Self {
         let declares = |name| metadata.parameter(name).is_some();
-        if declares("port_as_ip") {
+        // These two declare it although their address is that of a server for many machines.
+        if declares("port_as_ip") && !matches!(metadata.name.as_str(), "fence_powerman" | "fence_vmware") {
             return Self::Address;
         }
         let Some(argument) = host_argument else {
@@ -113,12 +121,12 @@ enum Reach<'p> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub enum Assignment {
-    /// Its agent acts on any target, or it has a list or map.
+    /// Its agent acts on any target, or its list or map is plausible.
     Unneeded,
     /// A fixed parameter names this node, or only the levels of this node have the device.
     To(String),
-    /// It fences no node.
-    Missing,
+    /// It fences no node, for this reason.
+    Missing(DeviceError),
 }
 
 impl Assignment {
@@ -127,7 +135,7 @@ impl Assignment {
         match self {
             Self::Unneeded => true,
             Self::To(node) => node.eq_ignore_ascii_case(target),
-            Self::Missing => false,
+            Self::Missing(_) => false,
         }
     }
 }
@@ -140,9 +148,6 @@ pub fn assignment(
     levels: &[Level],
     nodes: &Attributes,
 ) -> Assignment {
-    if parameters::names_hosts(parameters) {
-        return Assignment::Unneeded;
-    }
     assigned(&known(agent).unwrap_or_else(|| Addressing::usual(agent)), id, parameters, levels, nodes)
 }
 
@@ -154,12 +159,21 @@ fn assigned(
     nodes: &Attributes,
 ) -> Assignment {
     let Reach::One(machine) = addressing.reach(parameters) else { return Assignment::Unneeded };
+    let known = |name: &str| nodes.keys().map(String::as_str).find(|node| node.eq_ignore_ascii_case(name));
+    let named = machine.and_then(known);
     if parameters::names_hosts(parameters) {
-        return Assignment::Unneeded;
+        let value = |name| parameters.get(name).map_or("", String::as_str);
+        let mapped = parameters::host_map(value("pcmk_host_map")).into_iter().map(|(node, _)| node);
+        let listed = mapped.chain(parameters::listed_hosts(value("pcmk_host_list"))).filter_map(|name| known(&name));
+        // In other agents, `port` may be that of a server.
+        let is_certain = matches!(addressing, Addressing::Address) || machine.is_some_and(|it| it == value("plug"));
+        let is_wrong = (is_certain || named.is_some()) && BTreeSet::from_iter(listed.chain(named)).len() > 1;
+        return if is_wrong { Assignment::Missing(DeviceError::OtherMachines) } else { Assignment::Unneeded };
     }
-    let named = machine.and_then(|machine| nodes.keys().find(|node| node.eq_ignore_ascii_case(machine)));
-    let node = named.map(String::as_str).or_else(|| sole_target(levels, nodes, id));
-    node.map_or(Assignment::Missing, |node| Assignment::To(node.to_owned()))
+    let error =
+        if matches!(addressing, Addressing::Unknown) { DeviceError::NoMetadata } else { DeviceError::OneMachine };
+    let node = named.or_else(|| sole_target(levels, nodes, id));
+    node.map_or(Assignment::Missing(error), |node| Assignment::To(node.to_owned()))
 }
 
 impl Fencer {
@@ -175,17 +189,17 @@ impl Fencer {
         let addressing = self.capabilities(device).addressing;
         match addressing.reach(&device.parameters) {
             Reach::Any => true,
-            Reach::One(_) if device.names_hosts() => device.lists(target),
+            Reach::One(_) if device.names_hosts() && !device.lists(target) => false,
             Reach::One(_) => self.assigned(device, &addressing).allows(target),
         }
     }
 
     /// Why the device reaches no node.
     pub(super) fn lacks_target(&self, device: &Device) -> Option<DeviceError> {
-        let addressing = self.capabilities(device).addressing;
-        let error =
-            if matches!(addressing, Addressing::Unknown) { DeviceError::NoMetadata } else { DeviceError::OneMachine };
-        (self.assigned(device, &addressing) == Assignment::Missing).then_some(error)
+        match self.assigned(device, &self.capabilities(device).addressing) {
+            Assignment::Missing(error) => Some(error),
+            _ => None,
+        }
     }
 
     fn assigned(&self, device: &Device, addressing: &Addressing) -> Assignment {

@@ -30,3 +30,4 @@ pub use fencing::{fencing_event, fencing_history};
 pub use instances::{Instance, instances};
 pub use node::{CibResponse, ClientError, NodeClient, xpath_literal};
 pub use quorum::ignores_majority;
+pub use resource_checks::devices_without_target;

@@ -4,16 +4,21 @@ use crate::history::{Period, read_record};
 use crate::resource_agents::{metadata, places};
 use crate::{ClientError, NodeClient};
 use agents::fencer::Addressing;
+use agents::process::Places;
 use agents::standard::{AgentName, Metadata, Standard};
 use cib_core::xml::Document;
 use harness_node::risks::units::{LimitedUnit, RECORD};
 use harness_node::risks::{Fault, added_without_target};
 use policy_core::Options;
 
-/// What the meta-data of a fence agent on this machine says.
-fn addressing(agent: &str) -> Option<Addressing> {
-    let text = metadata(&places(), &AgentName::plain(Standard::Stonith, agent)).ok()?;
-    Some(Addressing::from(&Metadata::parse(&text).ok()?))
+/// The fence devices to which a change leaves no target, by the meta-data of the agents in these `places`.
+pub fn devices_without_target(places: &Places, before: &Document, after: &Document) -> Vec<Fault> {
+    let addressing = |agent: &str| {
+        // A legacy plugin runs in a wrapper, which passes the target on.
+        let agent = places.fence_dir.join(agent).is_file().then(|| AgentName::plain(Standard::Stonith, agent))?;
+        Some(Addressing::from(&Metadata::parse(&metadata(places, &agent).ok()?).ok()?))
+    };
+    added_without_target(&addressing, before, after)
 }
 
 impl NodeClient {
@@ -23,7 +28,7 @@ impl NodeClient {
     /// A fence device lacks a target, or a unit is enabled. The text says what to do.
     #[doc(hidden)]
     pub fn check_resources(&self, before: &Document, after: &Document) -> Result<(), ClientError> {
-        let faults = Vec::from_iter(added_without_target(&addressing, before, after).iter().map(Fault::to_string));
+        let faults = Vec::from_iter(devices_without_target(&places(), before, after).iter().map(Fault::to_string));
         if faults.is_empty() { self.check_units(before, after) } else { Err(ClientError::Refused(faults.join("\n"))) }
     }
 

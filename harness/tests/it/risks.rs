@@ -291,3 +291,12 @@ fn the_tools_warn_and_succeed() {
         assert_eq!(named, [names_node, names_choice], "{line}: {printed}");
     }
 }
+
+#[test]
+fn a_renamed_device_stays_in_its_fencing_levels() {
+    let mut cib = cib(&format!("{POWER};primitive second stonith:fence_dummy;fencing_topology n3: power,second"));
+    let mut copy = cib_core::crmsh::Configuration::new(&cib);
+    assert!(copy.rename("second", "other"));
+    copy.commit(&mut cib);
+    assert_eq!(cib.select("//fencing-level[@devices='power,other']").len(), 1);
+}

@@ -132,3 +132,20 @@ fn a_location_for_started_resources_holds_for_all() {
     assert_eq!(place("Unpromoted"), ["* Start a ( node2 )"]);
     assert_eq!(place("Promoted"), ["* Start a ( node1 )"]);
 }
+
+/// Pacemaker's simulator ignores every such change, and its running scheduler none.
+#[test]
+fn a_changed_private_parameter_restarts_its_resource_unless_it_is_masked() {
+    let digests = r#"op-digest="old" crm_feature_set="3.19.0" op-secure-params=" passwd " op-secure-digest"#;
+    let history = entry("start", 0, 1, 0, 0).replace("op-digest", digests);
+    for (value, restarts) in [("new", true), ("****", false), ("lrm://", false)] {
+        let pair = format!(
+            r#"<instance_attributes id="s"><nvpair id="p" name="passwd" value="{value}"/></instance_attributes>"#
+        );
+        let cib = cluster(&dummy("a").replace("/>", &format!(">{pair}</primitive>")), "", &history);
+        assert!(summary(&cib).is_empty(), "{value}");
+        let plan =
+            policy_core::Cluster::from_cib(cib).unwrap().plan(std::time::Duration::from_secs(NOW as u64)).unwrap();
+        assert_eq!(plan.changes().len(), usize::from(restarts), "{value}");
+    }
+}

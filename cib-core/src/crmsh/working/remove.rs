@@ -195,9 +195,24 @@ impl Configuration<'_> {
             for constraint in self.constraints_on(old) {
                 self.replace_in_constraint(constraint, old, new);
             }
+            self.replace_in_levels(old, new);
         }
         self.changed.insert((false, old.to_owned()));
         self.mark_changed(object);
         true
+    }
+
+    fn replace_in_levels(&mut self, old: &str, new: &str) {
+        let Some(topology) = self.objects().into_iter().find(|it| it.keyword == Keyword::FencingTopology) else {
+            return;
+        };
+        for level in Vec::from_iter(self.doc.children(topology.node)) {
+            let devices = Vec::from_iter(self.doc.attr(level, "devices").unwrap_or_default().split(',').map(str::trim));
+            if devices.contains(&old) {
+                let renamed = Vec::from_iter(devices.into_iter().map(|id| if id == old { new } else { id })).join(",");
+                self.doc.set_attr(level, "devices", &renamed);
+                self.mark_changed(topology);
+            }
+        }
     }
 }

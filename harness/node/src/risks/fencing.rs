@@ -4,9 +4,7 @@ use super::Fault;
 use crate::cib::fencing::{
     Primitive, Topology, check_parameter, instance_attributes, level, level_elements, primitives,
 };
-use agents::fencer::{
-    Addressing, Assignment, DeviceError, Level, LevelError, LevelTarget, WATCHDOG_DEVICE, assignment,
-};
+use agents::fencer::{Addressing, Assignment, Level, LevelError, LevelTarget, WATCHDOG_DEVICE, assignment};
 use agents::standard::Parameters;
 use cib_core::rules::Rules;
 use cib_core::xml::Document;
@@ -78,8 +76,8 @@ pub fn added_without_target(known: Known<'_>, before: &Document, after: &Documen
 }
 
 fn without_target(device: &Device<'_>, topology: &Topology, known: Known<'_>) -> Option<Fault> {
-    let is_missing = device.assignment(topology, known) == Assignment::Missing;
-    is_missing.then(|| fault(device.id, (DeviceError::OneMachine.to_string(), "it fences no node")))
+    let Assignment::Missing(error) = device.assignment(topology, known) else { return None };
+    Some(fault(device.id, (error.to_string(), "it fences no node")))
 }
 
 /// The assignment of each device, by the name of its agent.
@@ -110,7 +108,7 @@ fn judge(level: &Level, devices: &[Device<'_>], topology: &Topology) -> Option<(
     let is_known = |id: &&String| *id == WATCHDOG_DEVICE || devices.iter().any(|device| device.id == *id);
     if let Some(id) = level.devices.iter().find(|id| !is_known(id)) {
         let problem =
-            format!("the fencing level has {id}, which is not a fence device. Create it, or change the level");
+            format!("the fencing level has {id}, which is not a fence device. Change the level, or add that device");
         return Some((problem, "the level cannot succeed"));
     }
     let LevelTarget::Pattern(text) = &level.target else { return None };

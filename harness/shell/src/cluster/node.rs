@@ -268,7 +268,8 @@ fn check(arguments: &Arguments) -> Result<(), Problem> {
         }
         false => "has nothing to take over from Pacemaker",
     };
-    stored_cib::check(std::iter::once(arguments.state_dir.join("cib.xml")).chain(file))?;
+    let places = Places { fence_dir: arguments.fence_dir.clone(), ..Places::default() };
+    stored_cib::check(std::iter::once(arguments.state_dir.join("cib.xml")).chain(file), &places)?;
     println!("the node can use {}, and {takeover}", arguments.config.display());
     Ok(())
 }

@@ -227,8 +227,8 @@ fn at(path: &Path, error: &io::Error) -> io::Error {
 }
 
 fn is_copy(name: &str) -> bool {
-    COPIES.iter().any(|prefix| name.starts_with(prefix))
-        && [".raw", ".xml", ".bz2"].iter().any(|end| name.ends_with(end))
+    let is_document = [".raw", ".xml", ".bz2"].iter().any(|end| name.ends_with(end));
+    name.starts_with("shadow.") || (is_document && COPIES.iter().any(|prefix| name.starts_with(prefix)))
 }
 
 /// Rewrites a file that has secrets. It keeps its owner and time, and its signature stays right, or wrong.

@@ -126,7 +126,23 @@ impl HostRights {
             |id: &&String| rest.is_none() && name.strip_suffix(*id).is_some_and(|it| is_boundary(it.chars().last()));
         let first = self.resources.iter().filter(begins).max_by_key(|id| id.len());
         let named = first.or_else(|| self.resources.iter().filter(ends).max_by_key(|id| id.len()));
-        named.is_some_and(|id| self.own.contains(id))
+        // This name of `pgsql` can also begin with the id of a file system.
+        named.map(String::as_str).into_iter().chain(name.strip_suffix("-data-status")).any(|id| self.own.contains(id))
+    }
+
+    /// Whether agents here write to the node of their container or virtual machine, and that is this one.
+    fn writes_to(&self, node: &str) -> bool {
+        let cib = self.cib.document();
+        let replica = self.host.strip_prefix(&self.connection).unwrap_or_default();
+        let is_launcher = |id: &str| {
+            let kind = id.strip_prefix(&self.connection).and_then(|rest| rest.strip_suffix(replica));
+            id == self.connection || matches!(kind, Some("-docker" | "-podman"))
+        };
+        let is_set =
+            |n| ["name", "value"].map(|it| cib.attr(n, it)) == [Some("container-attribute-target"), Some("host")];
+        self.host != self.connection
+            && cib.child(cib.root(), "configuration").is_some_and(|all| cib.descendants(all).any(is_set))
+            && with_history(cib, node).any(is_launcher)
     }
 
     /// Whether the host may set or delete an attribute of a node. The agents of replicated databases write the scores
@@ -137,7 +153,9 @@ impl HostRights {
         let is_safeguard = SAFEGUARDS.contains(&name)
             || (name.starts_with('#') && !name.starts_with("#health"))
             || levels.any(|level| self.cib.attr(level, "target-attribute") == Some(name));
-        !is_safeguard && (self.is_host(node) || (!OF_ITSELF.contains(&name) && self.is_of_own_resource(name)))
+        let is_of_container = || !PREFIXES.iter().any(|prefix| name.starts_with(prefix)) && self.writes_to(node);
+        let is_shared = || !OF_ITSELF.contains(&name) && (self.is_of_own_resource(name) || is_of_container());
+        !is_safeguard && (self.is_host(node) || is_shared())
     }
 
     /// Whether the host may ask this of the attribute manager.

@@ -162,3 +162,18 @@ fn the_command_of_the_refusal_gives_that_host_all_rights() {
         assert_eq!((rights(&doc).is_none(), restricted_hosts(&doc).len()), (true, left));
     }
 }
+
+#[test]
+fn a_guest_writes_the_attributes_of_its_machines_node_only_if_that_is_their_target() {
+    for (more, is_allowed) in [("", false), ("rsc_defaults container-attribute-target=host", true)] {
+        let mut doc = cib(more).document().clone();
+        let state = Document::parse(&STATUS.replace("far", "n1").replace(r#""db""#, r#""vm""#)).unwrap();
+        doc.copy(doc.child(doc.root(), "status").unwrap(), &state, state.root());
+        let rights =
+            HostRights::of(Arc::new(Cib::from_document(doc)), "guest", &Asker::default(), [].into_iter()).unwrap();
+        assert_eq!(rights.may_set_attribute("n1", "pingd"), is_allowed);
+        for (node, name) in [("n2", "pingd"), ("n1", "standby"), ("n1", "master-db"), ("n1", "rack")] {
+            assert!(!rights.may_set_attribute(node, name), "{name} of {node}");
+        }
+    }
+}
