@@ -14,6 +14,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 const META: &str = "CRM_meta_";
+/// With a number, the name under which an entry keeps a parameter that a refresh has replaced, as `NAME=VALUE`.
+const FORMER: &str = "CRM_meta_former_parameter_";
 /// The exit codes of a monitor for a promoted instance: running, failed and degraded.
 const PROMOTED: [i32; 3] = [8, 9, 191];
 /// Those for a running instance that is not promoted.
@@ -60,7 +62,30 @@ impl Definition {
     /// What a service with this definition holds ([OW-12.1]).
     pub(crate) fn holding(&self, controller: &Controller) -> Holding {
         let agent = self.primitive("");
-        Holding::of(&agent, &self.pairs(), controller.agent_meta(&agent).as_deref())
+        let meta = controller.agent_meta(&agent);
+        let mut holding = Holding::of(&agent, &self.pairs(), meta.as_deref());
+        for (name, value) in self.former().filter_map(|it| it.1.split_once('=')) {
+            let mut pairs = self.pairs();
+            pairs.retain(|it| it.0 != name);
+            pairs.push((name.to_owned(), value.to_owned()));
+            holding.identifiers.extend(Holding::of(&agent, &pairs, meta.as_deref()).identifiers);
+        }
+        holding
+    }
+
+    fn former(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.parameters.iter().filter(|it| it.0.starts_with(FORMER))
+    }
+
+    /// What another definition needs in order to hold the disks and addresses of this one, too.
+    pub(crate) fn kept_by(&self, controller: &Controller, other: &Definition) -> Vec<(String, String)> {
+        let is_kept = |&(name, value): &(&String, &String)| {
+            let mut changed = other.clone();
+            Arc::make_mut(&mut changed.parameters).insert(name.clone(), value.clone());
+            changed.compare_identifiers(controller, other).contains(&false)
+        };
+        let numbered = (self.former().count()..).zip(self.parameters().filter(is_kept));
+        numbered.map(|(number, (name, value))| (format!("{FORMER}{number}"), format!("{name}={value}"))).collect()
     }
 
     /// For each value that is known to identify its service, whether another definition has that, too.
@@ -211,7 +236,10 @@ impl<'a> Observation<'a> {
             let is_found = self.finds_it_running() && matches!(entry.state, State::Inherited | State::Unprobed);
             let is_reloaded = self.task.starts_with("reload") && self.has_code(&[0]);
             if (is_found || is_reloaded) && !entry.definition.is_same_service(&self.definition) {
-                inventory.insert(self.resource, Entry { definition: self.definition.clone(), ..*entry });
+                let mut definition = self.definition.clone();
+                let former = entry.definition.former().map(|(name, value)| (name.clone(), value.clone()));
+                Arc::make_mut(&mut definition.parameters).extend(former);
+                inventory.insert(self.resource, Entry { definition, ..*entry });
             }
         }
         inventory.handle_result(self.resource, outcome, is_target, || self.definition.clone());

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 /// The parameter that identifies the service of a common agent, and the name under which other agents have it.
-const KNOWN: [(&str, &str, &str); 14] = [
+const KNOWN: [(&str, &str, &str); 17] = [
     ("IPaddr", "ip", "ip"),
     ("IPaddr2", "ip", "ip"),
     ("IPv6addr", "ipv6addr", "ip"),
@@ -25,7 +25,16 @@ const KNOWN: [(&str, &str, &str); 14] = [
     ("VirtualDomain", "config", "config"),
     ("docker", "name", "name"),
     ("podman", "name", "name"),
+    ("mysql", "datadir", "datadir"),
+    ("mariadb", "datadir", "datadir"),
+    ("pgsql", "pgdata", "pgdata"),
 ];
+
+/// The meta-attribute that lets a resource have an exclusive thing together with another ([OW-12.3]).
+pub const ALLOW_DUPLICATE: &str = "allow-duplicate";
+
+/// The types of file system that several machines can mount from one device, or that have none.
+const SHARED_FILE_SYSTEMS: [&str; 9] = ["gfs", "gfs2", "ocfs2", "gpfs", "cvfs", "vxfs", "none", "tmpfs", "overlay"];
 
 /// The value of a parameter that `cibsecret` keeps in a file.
 pub(super) const SECRET: &str = "lrm://";
@@ -40,6 +49,11 @@ pub struct Identifier {
 }
 
 impl Identifier {
+    /// The name of its parameter.
+    pub(super) fn name(&self) -> &str {
+        &self.name
+    }
+
     /// Whether it is known to identify a service, and not merely may.
     pub fn is_certain(&self) -> bool {
         self.agent.is_none()
@@ -64,6 +78,8 @@ pub struct Outdated {
     pub resource: String,
     /// Only the values that its resource has given up.
     pub holding: Holding,
+    /// The primitives that have shared them with it, and so take nothing over.
+    pub sharers: BTreeSet<String>,
 }
 
 fn known(agent: &str) -> Option<(&'static str, &'static str)> {
@@ -84,15 +100,28 @@ fn forms(agent: &str, name: &str, value: &str) -> Option<[Identifier; 2]> {
     Some([Some(agent.to_owned()), None].map(|agent| Identifier { agent, name: name.to_owned(), value: value.clone() }))
 }
 
+/// The name of a logical volume, if an agent activates only that one of its group.
+fn volume<'a>(agent: &str, parameters: impl Iterator<Item = (&'a str, &'a str)> + Clone) -> Option<String> {
+    let value = |name: &str| parameters.clone().find(|it| it.0 == name && !it.1.is_empty()).map(|it| it.1);
+    (agent == "LVM-activate").then(|| Some(format!("{}/{}", value("vgname")?, value("lvname")?)))?
+}
+
 /// Every identifier that a service with this agent and these parameters would take.
-fn taken<'a>(class: &str, agent: &str, parameters: impl Iterator<Item = (&'a str, &'a str)>) -> BTreeSet<Identifier> {
+fn taken<'a>(
+    class: &str,
+    agent: &str,
+    parameters: impl Iterator<Item = (&'a str, &'a str)> + Clone,
+) -> BTreeSet<Identifier> {
     match class {
         "stonith" => BTreeSet::new(),
         "systemd" | "service" | "lsb" | "upstart" => {
             let value = agent.strip_suffix(".service").unwrap_or(agent).to_owned();
             [Identifier { agent: None, name: "unit".to_owned(), value }].into()
         }
-        _ => parameters.filter_map(|(name, value)| forms(agent, name, value)).flatten().collect(),
+        _ => {
+            let volume = volume(agent, parameters.clone()).and_then(|it| forms(agent, "vgname", &it));
+            parameters.filter_map(|(name, value)| forms(agent, name, value)).chain(volume).flatten().collect()
+        }
     }
 }
 
@@ -117,7 +146,9 @@ impl Holding {
         let described = meta.map_or(&[][..], |meta| &meta.parameters);
         let reloads = |it: &AgentParameter| it.reloadable && meta.is_some_and(|meta| meta.reload == Reload::Agent);
         let has_marks = described.iter().any(|it| it.unique);
+        let volume = volume(kind, parameters.iter().map(|(name, value)| (name.as_str(), value.as_str())));
         let select = |(name, value): &(String, String)| {
+            let value = volume.as_ref().filter(|_| name == "vgname").unwrap_or(value);
             let [for_agent, for_any] = forms(kind, name, value)?;
             let description = described.iter().find(|it| it.name == *name);
             let is_unique = description.is_some_and(|it| it.unique);
@@ -153,12 +184,47 @@ pub fn configured(m: &mut Model, r: ResourceIx, node: Option<NodeIx>) -> BTreeSe
     let own = super::config::parameters(m, r, node);
     let of_operations: Vec<_> = m[r].ops().collect();
     let of_operations: Vec<_> = of_operations.into_iter().map(|op| op_parameters(m, op, node)).collect();
-    let pairs = of_operations.iter().chain([&*own]).flat_map(|table| table.iter());
+    let pairs: Vec<_> = of_operations.iter().chain([&*own]).flat_map(|table| table.iter()).collect();
     let [class, agent] = [m[r].class, m[r].agent].map(|it| it.map_or("", |it| m.text(it)));
-    let mut all = taken(class, agent, pairs.map(|(name, value)| (m.text(name), m.text(value))));
+    let mut all = taken(class, agent, pairs.iter().map(|&(name, value)| (m.text(name), m.text(value))));
     // A disabled resource leaves its disk or address to another one that is configured with it.
     all.retain(|it| !(it.is_certain() && m[r].target_role == Some(Role::Stopped)));
     all
+}
+
+/// What only one machine may use at a time, as the kind of thing and its name ([OW-12.3]). `meta` is the meta-data of
+/// the OCF agent.
+pub fn exclusive(agent: &str, parameters: &[(String, String)], meta: Option<&AgentMeta>) -> Option<(String, String)> {
+    let pairs = || parameters.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+    let value = |name: &str| pairs().find(|it| it.0 == name).map(|it| it.1).filter(|it| !["", SECRET].contains(it));
+    let Some((parameter, kind)) = known(agent) else {
+        // Routes to one destination can differ in their tables, devices and gateways.
+        let marked = meta.filter(|_| agent != "Route")?.parameters.iter().filter(|it| it.unique);
+        let all: Option<Vec<_>> = marked.map(|it| Some(format!("{}={}", it.name, value(&it.name)?))).collect();
+        return all.filter(|all| !all.is_empty()).map(|all| (agent.to_owned(), all.join(" ")));
+    };
+    let [_, Identifier { value: name, .. }] = forms(agent, parameter, value(parameter)?)?;
+    let is_set = |name: &str| value(name).and_then(parse_boolean) == Some(true);
+    let is_exclusive = match kind {
+        "ip" => {
+            let is_local = |it: IpAddr| it.is_loopback() || matches!(it, IpAddr::V6(it) if it.is_unicast_link_local());
+            let is_on_loopback = value("nic").is_some_and(|it| it.split(':').next() == Some("lo"));
+            !(is_on_loopback || address(&name).is_some_and(is_local) || is_set("unique_clone_address"))
+                && value("network_namespace").is_none()
+        }
+        "device" if agent == "Filesystem" => {
+            ["/dev/", "-U", "-L", "--uuid", "--label", "UUID=", "LABEL="].iter().any(|it| name.starts_with(it))
+                && value("fstype").is_none_or(|it| !SHARED_FILE_SYSTEMS.contains(&it))
+                && value("options").is_none_or(|all| all.split(',').all(|it| !matches!(it, "bind" | "rbind")))
+        }
+        "vgname" => value("activation_mode") != Some("shared"),
+        // Each machine may have its own directory of that name.
+        "datadir" | "pgdata" => false,
+        _ => true,
+    };
+    // One agent assembles a device, and another mounts or exports it.
+    let kind = if kind == "device" { agent } else { kind };
+    is_exclusive.then(|| (kind.to_owned(), volume(agent, pairs()).unwrap_or(name)))
 }
 
 #[cfg(test)]
@@ -183,6 +249,11 @@ mod tests {
             ("ocf:IPaddr2 ip=10.0.0.1 nic=e0", "ocf:IPaddr2 ip=10.0.0.2 nic=e0", None),
             ("ocf:Filesystem device=/dev/b directory=/x", "ocf:Filesystem device=/dev/b directory=/y", Some("device")),
             ("ocf:Filesystem device=/dev/b fstype=xfs", "ocf:Filesystem device=/dev/c fstype=xfs", None),
+            ("ocf:LVM-activate vgname=g lvname=a", "ocf:LVM-activate vgname=g lvname=b", None),
+            ("ocf:LVM-activate vgname=g lvname=a", "ocf:LVM-activate vgname=g lvname=a", Some("vgname")),
+            ("ocf:LVM-activate vgname=g", "ocf:LVM-activate vgname=g lvname=a", Some("vgname")),
+            ("ocf:pgsql pgdata=/a pgctl=/c", "ocf:pgsql pgdata=/b pgctl=/c", None),
+            ("ocf:pgsql pgdata=/a pgport=1", "ocf:pgsql pgdata=/a pgport=2", Some("pgdata")),
             ("systemd:db.service", "service:db", Some("unit")),
             ("ocf:marked disk=b user=u", "ocf:other disk=b", Some("disk")),
             ("ocf:marked disk=b user=u", "ocf:marked disk=c user=u", None),
@@ -198,6 +269,34 @@ mod tests {
             let ((agent, parameters), (other, its)) = (read(held), read(taken));
             let holding = Holding::of(&agent, &parameters, held.contains("marked").then_some(&marked));
             assert_eq!(holding.conflict(&Holding::taken_by(&other, &its), true), conflict, "{held} and {taken}");
+        }
+    }
+
+    #[test]
+    fn only_what_one_machine_may_use_is_exclusive() {
+        let unique = |name: &str| AgentParameter { name: name.into(), unique: true, ..AgentParameter::default() };
+        let marked = AgentMeta { parameters: vec![unique("disk"), unique("port")], ..AgentMeta::default() };
+        let of = |text: &str| {
+            let (agent, parameters) = read(&format!("ocf:{text}"));
+            exclusive(&agent.agent.unwrap(), &parameters, text.starts_with("marked").then_some(&marked))
+        };
+        for (one, other, is_duplicate) in [
+            ("IPv6addr ipv6addr=FD00:0::1", "IPaddr2 ip=fd00::1", true),
+            ("IPaddr2 ip=10.0.0.1 nic=lo", "IPaddr2 ip=10.0.0.1", false),
+            ("IPaddr2 ip=10.0.0.1", "portblock ip=10.0.0.1", false),
+            ("Filesystem device=/dev/b directory=/x", "Filesystem device=/dev/b directory=/y", true),
+            ("Filesystem device=/dev/b fstype=gfs2", "Filesystem device=/dev/b fstype=gfs2", false),
+            ("Filesystem device=nas:/b", "Filesystem device=nas:/b", false),
+            ("Filesystem device=/dev/shm options=ro,bind", "Filesystem device=/dev/shm options=bind", false),
+            ("Filesystem device=/dev/md0", "Raid1 raiddev=/dev/md0", false),
+            ("LVM-activate vgname=g lvname=a", "LVM-activate vgname=g lvname=b", false),
+            ("LVM-activate vgname=g", "LVM volgrpname=g", true),
+            ("pgsql pgdata=/a", "pgsql pgdata=/a", false),
+            ("marked disk=b port=1 user=u", "marked disk=b port=1", true),
+            ("marked disk=b port=1", "marked disk=b port=2", false),
+            ("marked disk=b", "marked disk=b", false),
+        ] {
+            assert_eq!(of(one).is_some() && of(one) == of(other), is_duplicate, "{one} and {other}");
         }
     }
 }

@@ -130,6 +130,10 @@ impl Machines {
         entry.map(|it| it.definition.holding(cx.controller)).unwrap_or_default()
     }
 
+    pub(crate) fn has_entry(&mut self, remote: Option<&str>, name: &str) -> bool {
+        self.get(remote).is_some_and(|machine| machine.inventory.entries().contains_key(name))
+    }
+
     /// The names of what may be active on a remote node.
     pub(crate) fn active_on(&self, remote: &str) -> impl Iterator<Item = &str> {
         self.remote.get(remote).into_iter().flat_map(|it| it.inventory.entries().keys()).map(|name| &**name)

@@ -2,7 +2,7 @@
 
 use super::{ForController, Machines, Output, Probe};
 use crate::context::Context;
-use crate::inventory::Observation;
+use crate::inventory::{Definition, Observation};
 use crate::ownership::Claims;
 use harness_ownership::{Name, Outcome};
 use policy_core::coordinator::controller::{Operation, Report, op_status};
@@ -13,7 +13,7 @@ pub(crate) enum Judgement {
     Unrecorded(Report),
     /// The probe is repeated with the parameters of the entry.
     Repeated,
-    /// That has found nothing. Judge this result of this operation instead, then [send the
+    /// The repetition does not count. Judge this result of this operation instead, then [send the
     /// entry](Machines::send_entry).
     Replaced(Box<Operation>, Report),
     /// Tell the claims of the outcome, then [record](Machines::record) it. The report is for the controller.
@@ -64,6 +64,16 @@ impl Machines {
                 // The earlier parameters may have been corrected because they do not work at all.
                 let report = if outcome == Outcome::Stopped { report } else { first };
                 return Judgement::Replaced(Box::new(repetition), report);
+            }
+            // The new value may be another name for the old one. The instance holds both until it stops.
+            Some(Probe { mut ordered, first: Some(first), .. })
+                if Definition::of(&ordered).agent.same(&seen.definition.agent)
+                    && Observation::of_remote(&ordered, &first).finds_it_running() =>
+            {
+                let entry = machine.inventory.entries().get(seen.resource);
+                let kept = entry.map(|it| it.definition.kept_by(cx.controller, &Definition::of(&ordered)));
+                ordered.parameters.extend(kept.into_iter().flatten());
+                return Judgement::Replaced(Box::new(ordered), first);
             }
             // The scheduler sees that the parameters have changed, and restarts the resource.
             Some(Probe { repetition, first: Some(_), may_find_another, .. }) => {

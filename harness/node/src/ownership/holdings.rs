@@ -1,6 +1,7 @@
 //! What the instances with claims hold, so that no other resource gets a disk or address that is in use ([OW-12]).
 
 use super::limits::primitive;
+use super::sharing::add_sharers;
 use super::{Ownership, Support, machine, member_id, name_of_machine};
 use crate::context::Context;
 use crate::wire::ownership::{self as wire, Instance};
@@ -14,10 +15,11 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Holdings {
     /// On all machines. None is empty, and each counts only while its instance has a claim.
-    all: BTreeMap<Instance, Holding>,
+    pub(super) all: BTreeMap<Instance, Holding>,
     /// The same for the machines that this node runs operations on: by their inventories (`None`), and by the calls of
     /// unfinished operations.
     own: BTreeMap<Instance, BTreeMap<Option<u32>, Holding>>,
+    pub(super) sharers: wire::Sharers,
     /// The changes that go with the next message.
     pub(super) unsent: wire::Holdings,
 }
@@ -55,7 +57,9 @@ pub(super) fn takes_parameters(operation: &Operation) -> bool {
 impl Ownership {
     /// Says what the entry of an inventory holds. Call this before the claims that follow from it are sent.
     pub(crate) fn note_holding(&mut self, cx: &Context<'_>, remote: Option<&str>, resource: &str, holding: Holding) {
-        self.hold((machine(cx.config.id, remote), resource.into()), None, holding);
+        let instance = (machine(cx.config.id, remote), resource.into());
+        self.hold(instance.clone(), None, holding);
+        self.note_sharers(cx, &instance);
     }
 
     /// The same for an entry, or for the operation with this call.
@@ -100,7 +104,7 @@ impl Ownership {
         self.record.poll_output()
     }
 
-    fn is_held(&self, (machine, resource): &Instance) -> bool {
+    pub(super) fn is_held(&self, (machine, resource): &Instance) -> bool {
         self.record.owners(resource).any(|owner| owner == machine)
     }
 
@@ -116,7 +120,8 @@ impl Ownership {
 
     /// Sends all with the report of the record, so that no claim is granted in the view without them.
     pub(super) fn repeat_holdings(&mut self, cx: &Context<'_>) {
-        let Holdings { all, own, unsent } = &mut self.holdings;
+        let Holdings { all, own, sharers, unsent } = &mut self.holdings;
+        unsent.sharers.clone_from(sharers);
         for (instance, holding) in all.iter().map(|(instance, holding)| (instance.clone(), holding.clone())) {
             if own.contains_key(&instance) {
                 unsent.own.insert(instance, holding);
@@ -130,11 +135,12 @@ impl Ownership {
         &mut self,
         cx: &Context<'_>,
         from: NodeId,
-        wire::Holdings { own, relayed }: wire::Holdings,
+        wire::Holdings { own, relayed, sharers }: wire::Holdings,
     ) {
         if from == cx.config.id {
             return;
         }
+        add_sharers(&mut self.holdings.sharers, sharers);
         for (instance, holding) in own {
             self.holdings.replace(instance, holding);
         }
@@ -179,15 +185,23 @@ impl Ownership {
         }
         self.limits(cx);
         let mut model = LazyCell::new(|| cx.read_model());
-        let outdated = |(instance, holding): (&Instance, &Holding)| {
-            let holding = self.given_up(cx, &mut model, instance, holding)?;
-            Some(Outdated { node: name_of_machine(cx, &instance.0), resource: instance.1.to_string(), holding })
-        };
-        self.holdings.all.iter().filter(|it| self.is_held(it.0)).filter_map(outdated).collect()
+        let mut outdated = Vec::new();
+        for (instance, holding) in self.holdings.all.iter().filter(|it| self.is_held(it.0)) {
+            for value in self.given_up(cx, &mut model, instance, holding).into_iter().flat_map(|it| it.identifiers) {
+                let sharers = self.holdings.sharers.get(&value).filter(|all| all.contains(primitive(&instance.1)));
+                outdated.push(Outdated {
+                    node: name_of_machine(cx, &instance.0),
+                    resource: instance.1.to_string(),
+                    sharers: sharers.cloned().unwrap_or_default(),
+                    holding: Holding { identifiers: [value].into(), is_shared: holding.is_shared },
+                });
+            }
+        }
+        outdated
     }
 
-    /// The claims of other resources on what an operation would take. Two resources share only what both are configured
-    /// with, so it also counts if the operation was ordered before a change.
+    /// The claims of other resources on what an operation would take. It also counts if the operation was ordered before
+    /// a change.
     pub(super) fn claims_on_parameters(&mut self, cx: &Context<'_>, operation: &Operation) -> Vec<(Name, Name)> {
         // Promotions have a limit wherever the record is on, also those of a clone that may start everywhere.
         if !takes_parameters(operation)
@@ -205,7 +219,8 @@ impl Ownership {
             }
             let are_promoted = operation.task == "promote"
                 && self.record.claims(Role::Promoted, |name| name == &*other.1).contains(other);
-            let common = Holding { identifiers: &holding.identifiers & &taken.identifiers, ..holding.clone() };
+            let mut common = Holding { identifiers: &holding.identifiers & &taken.identifiers, ..holding.clone() };
+            common.identifiers.retain(|it| !self.are_sharing(it, [&other.1, &own.1]));
             self.is_held(other)
                 && common.conflict(&taken, other.0 != own.0 && !are_promoted).is_some()
                 && [other, &own].into_iter().any(|it| self.given_up(cx, &mut model, it, &common).is_some())

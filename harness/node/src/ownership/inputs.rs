@@ -27,6 +27,7 @@ impl Ownership {
         }
         self.update_quorum(cx);
         self.give_up_removed(cx, before.as_ref());
+        self.forget_sharers(cx, before.as_ref());
     }
 
     /// A listed node that has left resources running counts even if it was deleted from the CIB.
@@ -147,6 +148,9 @@ impl Ownership {
         debug_assert!(!is_in_sync || !(self.is_shutting_down || self.is_ping), "nobody would fence this replica");
         debug_assert!(!is_in_sync || self.is_shared(), "a member without a record has seen none of its claims");
         self.join_replicas(cx, watchdog, fencer, connections);
+        if !cx.is_dc() {
+            self.show_handovers(cx, &Default::default());
+        }
         self.review_hidden_migrations();
     }
 

@@ -27,6 +27,8 @@ pub(super) struct Limits {
     names: Option<BTreeSet<String>>,
     /// What each primitive is configured to hold: on all nodes (`None`), or on each by its name.
     identifiers: BTreeMap<String, BTreeMap<Option<String>, BTreeSet<Identifier>>>,
+    /// The primitives that are configured with each of those values.
+    pub(super) users: BTreeMap<Identifier, BTreeSet<String>>,
     pub(super) has_fencing: bool,
     is_enforced: bool,
     /// Whether a partition without quorum keeps resources running, and restarts them.
@@ -90,6 +92,11 @@ impl Limits {
                 nodes.into_iter().map(on).collect()
             });
         }
+        for (name, by_node) in &self.identifiers {
+            for value in by_node.values().flatten() {
+                self.users.entry(value.clone()).or_default().insert(primitive(name).to_owned());
+            }
+        }
         self
     }
 
@@ -129,6 +136,7 @@ impl Limits {
             ),
             primitives: primitives.map(|it| (primitive(model.text(it.id)).to_owned(), Roles::of(model, it))).collect(),
             identifiers: BTreeMap::new(),
+            users: BTreeMap::new(),
             has_fencing: options.fencing_enabled,
             is_enforced: options.fencing_enabled && options.enable_startup_probes,
             manages_without_quorum: matches!(options.no_quorum_policy, QuorumPolicy::Freeze | QuorumPolicy::Demote),

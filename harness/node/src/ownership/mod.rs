@@ -1,5 +1,6 @@
 //! Passes every operation through the ownership record, and feeds that with the membership and fencing ([OW-1]).
 
+mod duplicates;
 mod histories;
 mod holdings;
 mod inputs;
@@ -8,7 +9,10 @@ mod migrations;
 mod operations;
 mod refusals;
 mod removals;
+mod sharing;
 mod unseen_remotes;
+
+pub(crate) use self::duplicates::object_to_duplicate;
 
 use self::limits::Limits;
 use self::refusals::Refusals;

@@ -53,7 +53,8 @@ impl Ownership {
         }
         if takes_parameters(&asked) {
             let instance = (operation.machine.clone(), operation.resource.clone());
-            self.hold(instance, Some(asked.call), Definition::of(&asked).holding(cx.controller));
+            self.hold(instance.clone(), Some(asked.call), Definition::of(&asked).holding(cx.controller));
+            self.note_sharers(cx, &instance);
         }
         self.waiting.insert((operation.machine.clone(), operation.call), asked);
         self.record.request(operation, limit);

@@ -12,7 +12,7 @@ use cib_core::xml::Document;
 use harness_ownership::{Name, Refusal};
 use policy_core::coordinator::attributes::Request;
 use policy_core::coordinator::controller::Operation;
-use policy_core::display::report::REFUSED;
+use policy_core::display::report::{HANDOVER, REFUSED};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -30,6 +30,8 @@ pub(super) struct Refusals {
     next_review: Option<Duration>,
     /// When this node last refused an operation of a resource, and whether an attribute says why.
     resources: BTreeMap<String, (Duration, bool)>,
+    /// Why the last plan of this coordinator makes a resource wait for the disk or address of another ([OW-12.2]).
+    handovers: BTreeMap<String, String>,
 }
 
 impl Refusals {
@@ -100,6 +102,15 @@ impl Ownership {
                     cib_core::quoting::shell(deleted)
                 ));
             }
+        }
+    }
+
+    /// Shows those reasons in attributes. The tools plan without the record, and cannot find them.
+    pub(crate) fn show_handovers(&mut self, cx: &Context<'_>, reasons: &BTreeMap<String, String>) {
+        let before = std::mem::replace(&mut self.refusals.handovers, reasons.clone());
+        for resource in before.keys().chain(reasons.keys()).filter(|it| before.get(*it) != reasons.get(*it)) {
+            let (name, text) = (format!("{HANDOVER}{resource}"), reasons.get(resource).map(String::as_str));
+            self.outbox.push(Output::Attribute(Request::update(&name, text, &cx.config.name)));
         }
     }
 

@@ -39,9 +39,7 @@ impl Ownership {
         let deleted = limits.remotes.keys().filter(|name| !next.remotes.contains_key(*name)).cloned().collect();
         let objection = self.object_for_members(cx, &members, after);
         let objection = objection.or_else(|| self.object_for_unseen(&deleted));
-        objection
-            .or_else(|| self.object_for_remotes(cx, &on_remotes, &deleted, (after, &next)))
-            .filter(|_| next.has_fencing)
+        objection.or_else(|| self.object_for_remotes(cx, &on_remotes, &deleted, after)).filter(|_| next.has_fencing)
     }
 
     fn object_for_members(&mut self, cx: &Context<'_>, members: &[(NodeId, &str)], after: &Document) -> Option<String> {
@@ -63,14 +61,13 @@ impl Ownership {
         })
     }
 
-    /// The cluster stops the managed resources of a deleted remote node, if that is connected or ends with its
-    /// launcher.
+    /// A stop that is still to come can fail. Only a guest whose launcher is stopped ends whatever its resources do.
     fn object_for_remotes(
         &mut self,
         cx: &Context<'_>,
         claims: &[(Name, Name)],
         deleted: &BTreeSet<Name>,
-        (after, next): (&Document, &Limits),
+        after: &Document,
     ) -> Option<String> {
         let limits = self.limits(cx);
         let mut claims = claims.iter().filter(|it| deleted.contains(&it.0) && !limits.replicas.contains(&it.0));
@@ -86,13 +83,14 @@ impl Ownership {
                 };
                 models[1].as_ref().is_some_and(is_stopped)
             };
-            // A resource that is deleted too is stopped, or released by a refresh ([OW-9.4]).
-            let remedy = if is_connected && !next.has_primitive(resource) {
+            let launcher = limits.remotes[host].as_ref();
+            let stop = format!("run `crm resource stop {}`", shell(launcher.unwrap_or(host)));
+            let remedy = if models.iter().any(|m| m.as_ref().is_none_or(|m| is_left_running(m, host, resource))) {
+                format!("First let the cluster manage {resource} and {stop}; or delete {resource} and refresh it")
+            } else if launcher.is_some_and(stops_launcher) {
                 return None;
-            } else if models.iter().any(|m| m.as_ref().is_none_or(|m| is_left_running(m, host, resource))) {
-                format!("First let the cluster manage {resource}, and stop or move it; or delete it, too")
-            } else if is_connected || limits.remotes[host].as_ref().is_some_and(stops_launcher) {
-                return None;
+            } else if is_connected {
+                format!("First {stop}, and wait until it has stopped")
             } else {
                 "First let the cluster connect to it".to_owned()
             };

@@ -90,8 +90,12 @@ impl Services {
                     self.ownership.note_possible_arrival(&cx, remote, seen.resource, call);
                 }
                 self.ownership.note_result(&cx, remote, (seen.resource, call), proof.outcome);
+                let is_stopped = proof.outcome == harness_ownership::Outcome::Stopped;
                 self.with_machines(now, |it, cx, claims| it.record(cx, claims, remote, seen, proof));
-                self.update_holding(now, remote, seen.resource);
+                // On `pacemaker-remoted`, an entry ends with its connection, and its claim does not.
+                if is_stopped || self.machines.has_entry(remote, seen.resource) {
+                    self.update_holding(now, remote, seen.resource);
+                }
                 self.ownership.end_holding(&context!(self, now), remote, seen.resource, call);
                 // Only now, because this may start the next operation.
                 self.drain_ownership(now);

@@ -3,7 +3,7 @@
 use harness_ownership::Name;
 use policy_core::coordinator::controller::NodeId;
 use policy_core::scheduler::graph::Primitive;
-use policy_core::scheduler::holdings::Holding;
+use policy_core::scheduler::holdings::{Holding, Identifier};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,11 +21,16 @@ pub(crate) struct Holdings {
     pub(crate) own: BTreeMap<Instance, Holding>,
     /// On other machines. Each is added to what was known.
     pub(crate) relayed: BTreeMap<Instance, Holding>,
+    /// These, too, are added to what was known.
+    pub(crate) sharers: Sharers,
 }
+
+/// The primitives that use a value side by side ([OW-12.2]).
+pub(crate) type Sharers = BTreeMap<Identifier, BTreeSet<String>>;
 
 impl Holdings {
     pub(crate) fn is_empty(&self) -> bool {
-        self.own.is_empty() && self.relayed.is_empty()
+        self.own.is_empty() && self.relayed.is_empty() && self.sharers.is_empty()
     }
 }
 
@@ -90,6 +95,6 @@ pub(crate) fn sample_with_holdings() -> Message {
     let agent = Primitive { class: Some("ocf".into()), agent: Some("A".into()), ..Primitive::default() };
     let holding = Holding::taken_by(&agent, &[("disk".into(), "b".into())]);
     let on = |machine: &str, holding| [((machine.into(), "fs".into()), holding)].into();
-    let holdings = Holdings { own: on("#1", Holding::default()), relayed: on("#2", holding) };
+    let holdings = Holdings { own: on("#1", Holding::default()), relayed: on("#2", holding), sharers: Sharers::new() };
     Message(samples().pop().unwrap().0, holdings)
 }

@@ -35,7 +35,9 @@ pub use resources::{agent, displayed_id};
 pub use scope::Scope;
 pub use single::{resource_line, resource_list, resource_status};
 pub use text::{Chunk, Report, printable};
-pub use warnings::{BAD_PATH, CONFIGURATION_DIFFERS, DISK_FAILURE, ENABLED_UNITS, EXCLUDED, WATCHDOG_INEFFECTIVE};
+pub use warnings::{
+    BAD_PATH, CONFIGURATION_DIFFERS, DISK_FAILURE, ENABLED_UNITS, EXCLUDED, HANDOVER, WATCHDOG_INEFFECTIVE, handover,
+};
 pub use why::{Explanation, Outcome, REFUSED, why};
 
 use crate::scheduler::model::{Document, Model};

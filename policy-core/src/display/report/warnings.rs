@@ -2,7 +2,7 @@
 
 use super::scope::View;
 use super::text::Report;
-use crate::scheduler::model::{Model, NodeIx};
+use crate::scheduler::model::{Model, NodeIx, ResourceIx};
 use cib_core::replica::DISCARDED;
 use std::collections::BTreeSet;
 
@@ -29,6 +29,19 @@ pub const WATCHDOG_INEFFECTIVE: &str = "watchdog-ineffective";
 #[doc(hidden)]
 pub const ENABLED_UNITS: &str = "enabled-units";
 
+/// The prefix of the attribute in which the coordinator says why a resource waits for the disk or address of another
+/// ([OW-12.2]). The name of the resource follows it.
+#[doc(hidden)]
+pub const HANDOVER: &str = "handover-";
+
+/// The text of that attribute for a primitive.
+#[doc(hidden)]
+#[must_use]
+pub fn handover(m: &Model, r: ResourceIx) -> Option<&str> {
+    let name = format!("{HANDOVER}{}", m.text(m.history_name(r)));
+    m.nodes_in_order().filter(|&n| m[n].online()).find_map(|n| m.attribute(n, name.as_str()))
+}
+
 /// Writes a section for each kind of problem. What several nodes report is listed once.
 pub(super) fn sections(m: &Model, view: View<'_>, printed: &mut bool, report: &mut Report) {
     let online = || view.nodes(m).into_iter().filter(|&n| m[n].online());
@@ -40,6 +53,10 @@ pub(super) fn sections(m: &Model, view: View<'_>, printed: &mut bool, report: &m
 
     let units = online().filter_map(|n| m.attribute(n, ENABLED_UNITS)).flat_map(|all| all.split("; "));
     report.section("Enabled Units", units, printed);
+
+    let attributes = online().flat_map(|n| m[n].attributes.iter());
+    let handovers = attributes.filter(|it| m.text(it.0).starts_with(HANDOVER)).map(|it| m.text(it.1));
+    report.section("Waiting Resources", BTreeSet::from_iter(handovers), printed);
 
     let discarded = |n| {
         let (node, files) = (m.node_name(n), m.attribute(n, DISCARDED)?);

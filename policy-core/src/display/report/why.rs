@@ -178,10 +178,11 @@ impl Explanation {
         let is_covered = |node: &NodeIx| depends_on_nodes && only.is_none_or(|one| one == *node);
         let others = m.nodes_in_order().filter(|&node| Some(node) != m[r].assigned_node());
         let name = |node| m.node_name(node).to_owned();
+        let handover = super::handover(m, r).map(|text| Cause::Verbatim { text: text.to_owned(), resource: None });
         Explanation {
             resource: m.id(r).to_owned(),
             outcome: Outcome::of(m, r),
-            notes: stopped.into_iter().chain(refusals(m, r)).collect(),
+            notes: stopped.into_iter().chain(refusals(m, r)).chain(handover).collect(),
             chosen: m[r].assigned_node().filter(is_covered).map(|node| (name(node), choice(m, r, node))),
             rejected: others.filter(is_covered).map(|node| (name(node), rejection(m, r, node))).collect(),
         }

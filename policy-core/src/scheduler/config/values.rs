@@ -101,7 +101,8 @@ fn of_operation(name: &str) -> Option<Kind> {
 
 fn of_resource(name: &str) -> Option<Kind> {
     match name {
-        "allow-migrate"
+        "allow-duplicate"
+        | "allow-migrate"
         | "allow-unhealthy-nodes"
         | "critical"
         | "globally-unique"

@@ -82,6 +82,9 @@ pub struct TransitionPlan {
     pub blocked: Vec<String>,
     /// The actions that are under way according to the status, such as `db_start_0 on n1`.
     pub pending: Vec<String>,
+    /// The resources that wait for the disk or address of an instance that cannot be stopped, each with the reason.
+    #[doc(hidden)]
+    pub handovers: std::collections::BTreeMap<String, String>,
     /// The cycles of orderings whose actions are blocked. Each action waits for the next, and the last for the first.
     pub(crate) cycles: Vec<Vec<Action>>,
 }
@@ -190,6 +193,7 @@ impl Draft {
         safeguards.apply(&mut graph);
         graph.header.recheck_by = model.next_expiry();
         let Safeguards { blocked, mut reasons, pending, cycles, .. } = safeguards;
+        let handovers = handovers::waiting(&model, &blocked);
         blocked.iter().for_each(|(&a, reason)| revisions::block(&mut model, a, reason));
         for (&revision, reason) in &model.strict.revisions {
             let name = match revision {
@@ -203,6 +207,6 @@ impl Draft {
             reasons.push(format!("{name} is blocked: {reason}"));
         }
         reasons.extend(urgency::left_without_ticket(&model));
-        TransitionPlan { model, graph, blocked: reasons, pending, cycles }
+        TransitionPlan { model, graph, blocked: reasons, pending, handovers, cycles }
     }
 }
