@@ -10,6 +10,8 @@ use std::process::Command;
 use std::time::Duration;
 
 const POWER: &str = "primitive power stonith:fence_dummy params pcmk_host_list=n1,n2,n3";
+const FOR_STOPS: &str = "<op_defaults><meta_attributes id='stops'><rule id='r' score='INFINITY'>\
+    <op_expression id='e' name='stop'/></rule><nvpair id='p' name='on-fail' value='ignore'/></meta_attributes></op_defaults>";
 const DB: &str = "primitive db ocf:pacemaker:Dummy";
 
 /// The CIB of three nodes that have never run. `;` separates the lines of the configuration.
@@ -26,13 +28,14 @@ fn unfenceable(cib: &Document) -> Vec<String> {
     Risks::of(cib, &Options::at(0)).unfenceable.iter().map(ToString::to_string).collect()
 }
 
-/// Choices of the manual that are commands or their order, or concern fleets. No configuration of a cluster shows them.
+/// Choices of the manual that are commands or their order, depend on the machines, or concern fleets.
 const NOT_SETTINGS: &[&str] = &[
     "`corosync-quorumtool -e`",
     "Deleting the constraint",
     "from a remote node on which it still runs",
     "`crm corosync push --force`",
     "Restoring a backup",
+    "`allow-duplicate=true`",
     "`set_boot_id`",
     "without `state_dir`",
     "`go_on_without_majority`",
@@ -79,7 +82,7 @@ fn each_choice_is_found_by_its_settings() {
         ("property startup-fencing=false".to_owned(), "startup-fencing=false"),
         (format!("{DB} op stop interval=0 on-fail=ignore"), "op stop on-fail=ignore (db)"),
         (format!("{DB};op_defaults on-fail=ignore"), ""),
-        (format!("{DB};op_defaults rule op name=stop on-fail=ignore"), "op stop on-fail=ignore (db)"),
+        (format!("{DB};xml {FOR_STOPS}"), "op stop on-fail=ignore (db)"),
         (format!("{DB} op monitor interval=10s on-fail=ignore"), ""),
         ("property enable-startup-probes=false".to_owned(), "enable-startup-probes=false"),
     ] {

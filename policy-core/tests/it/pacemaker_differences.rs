@@ -4,7 +4,7 @@
 use cib_core::xml::Document;
 use policy_core::display::report::{self, Report};
 use policy_core::display::simulate;
-use policy_core::{Options, schedule};
+use policy_core::{Options, PlanContext, plan_transition, schedule};
 
 const NOW: i64 = 1_700_000_000;
 
@@ -144,8 +144,7 @@ fn a_changed_private_parameter_restarts_its_resource_unless_it_is_masked() {
         );
         let cib = cluster(&dummy("a").replace("/>", &format!(">{pair}</primitive>")), "", &history);
         assert!(summary(&cib).is_empty(), "{value}");
-        let plan =
-            policy_core::Cluster::from_cib(cib).unwrap().plan(std::time::Duration::from_secs(NOW as u64)).unwrap();
-        assert_eq!(plan.changes().len(), usize::from(restarts), "{value}");
+        let plan = plan_transition(&cib, &PlanContext::default(), &Options::at(NOW)).unwrap();
+        assert_eq!(plan.graph.write().contains("a_stop_0"), restarts, "{value}");
     }
 }
