@@ -92,7 +92,8 @@ class Guests(Machines):
         nodes = nodes or self.nodes
         members = "".join(f"node {{\nnodeid: {i}\nname: n{i}\nring0_addr: 10.96.0.{i}\n}}\n" for i in nodes)
         self.all("mkdir -p /etc/corosync && cat >/etc/corosync/corosync.conf",
-                 f"totem {{\nversion: 2\ncluster_name: lab\nsecauth: off\ntoken: {self.token_ms}\n}}\nnodelist {{\n{members}}}\n"
+                 f"totem {{\nversion: 2\ncluster_name: lab\nsecauth: off\ntoken: {self.token_ms}\n}}\n"
+                 f"nodelist {{\n{members}}}\n"
                  f"quorum {{\nprovider: corosync_votequorum\ntwo_node: {int(len(self.nodes) == 2)}\n{quorum}}}\n"
                  "logging {\nto_syslog: yes\n}\n")
 

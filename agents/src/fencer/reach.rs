@@ -76,11 +76,14 @@ impl Addressing {
     }
 
     /// What an agent of this name usually declares.
-    fn usual(agent: &str) -> Self {
+    fn usual(agent: &str, parameters: &Parameters) -> Self {
+        let has_hosts = parameters::names_hosts(parameters);
         match agent.strip_prefix("fence_") {
             Some(name) if BOARDS.contains(&name) || name.starts_with("ilo") && name != "ilo_moonshot" => Self::Address,
             Some("mpath" | "scsi") => Self::Target(vec!["plug", "port", "key"]),
             None | Some("legacy" | "dummy" | "kdump" | "watchdog") => Self::Target(Vec::new()),
+            // `port` may be that of a server, and only the meta-data tells.
+            Some(_) if has_hosts && !parameters.contains_key("plug") => Self::Target(Vec::new()),
             Some(_) => Self::Target(vec!["plug", "port"]),
         }
     }
@@ -148,7 +151,7 @@ pub fn assignment(
     levels: &[Level],
     nodes: &Attributes,
 ) -> Assignment {
-    assigned(&known(agent).unwrap_or_else(|| Addressing::usual(agent)), id, parameters, levels, nodes)
+    assigned(&known(agent).unwrap_or_else(|| Addressing::usual(agent, parameters)), id, parameters, levels, nodes)
 }
 
 fn assigned(
@@ -166,9 +169,16 @@ fn assigned(
         let mapped = parameters::host_map(value("pcmk_host_map")).into_iter().map(|(node, _)| node);
         let listed = mapped.chain(parameters::listed_hosts(value("pcmk_host_list"))).filter_map(|name| known(&name));
         // In other agents, `port` may be that of a server.
-        let is_certain = matches!(addressing, Addressing::Address) || machine.is_some_and(|it| it == value("plug"));
-        let is_wrong = (is_certain || named.is_some()) && BTreeSet::from_iter(listed.chain(named)).len() > 1;
-        return if is_wrong { Assignment::Missing(DeviceError::OtherMachines) } else { Assignment::Unneeded };
+        let is_certain = match addressing {
+            Addressing::Target(names) if names.contains(&"plug") => true,
+            _ => matches!(addressing, Addressing::Address) || machine.is_some_and(|it| it == value("plug")),
+        };
+        let listed = BTreeSet::from_iter(listed.chain(named));
+        if listed.len() < 2 || !(is_certain || named.is_some()) {
+            return Assignment::Unneeded;
+        }
+        let node = sole_target(levels, nodes, id).filter(|node| named.is_none() && listed.contains(node));
+        return node.map_or(Assignment::Missing(DeviceError::OtherMachines), |node| Assignment::To(node.to_owned()));
     }
     let error =
         if matches!(addressing, Addressing::Unknown) { DeviceError::NoMetadata } else { DeviceError::OneMachine };

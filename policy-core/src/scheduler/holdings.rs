@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 /// The parameter that identifies the service of a common agent, and the name under which other agents have it.
-const KNOWN: [(&str, &str, &str); 17] = [
+const KNOWN: [(&str, &str, &str); 19] = [
     ("IPaddr", "ip", "ip"),
     ("IPaddr2", "ip", "ip"),
     ("IPv6addr", "ipv6addr", "ip"),
@@ -23,6 +23,8 @@ const KNOWN: [(&str, &str, &str); 17] = [
     ("ZFS", "pool", "pool"),
     ("drbd", "drbd_resource", "drbd_resource"),
     ("VirtualDomain", "config", "config"),
+    ("Xen", "xmfile", "xmfile"),
+    ("SAPInstance", "InstanceName", "InstanceName"),
     ("docker", "name", "name"),
     ("podman", "name", "name"),
     ("mysql", "datadir", "datadir"),
@@ -198,8 +200,7 @@ pub fn exclusive(agent: &str, parameters: &[(String, String)], meta: Option<&Age
     let pairs = || parameters.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     let value = |name: &str| pairs().find(|it| it.0 == name).map(|it| it.1).filter(|it| !["", SECRET].contains(it));
     let Some((parameter, kind)) = known(agent) else {
-        // Routes to one destination can differ in their tables, devices and gateways.
-        let marked = meta.filter(|_| agent != "Route")?.parameters.iter().filter(|it| it.unique);
+        let marked = meta?.parameters.iter().filter(|it| it.unique);
         let all: Option<Vec<_>> = marked.map(|it| Some(format!("{}={}", it.name, value(&it.name)?))).collect();
         return all.filter(|all| !all.is_empty()).map(|all| (agent.to_owned(), all.join(" ")));
     };

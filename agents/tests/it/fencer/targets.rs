@@ -45,6 +45,7 @@ fn a_device_is_used_only_if_it_acts_on_the_target() {
         ("fence_ipmilan", "ip=a pcmk_host_list=n2,n3", false),
         ("fence_ipmilan", "ip=a pcmk_host_list=n3,n3.example.com", true),
         ("fence_status", "plug=1 pcmk_host_map=n2:1;n3:2", false),
+        ("fence_status", "plug=1 pcmk_host_list=n2,n3", false),
         ("fence_status", "plug=n2 pcmk_host_list=n3", false),
         ("fence_status", "plug=1 pcmk_host_list=n3", true),
         ("fence_status", "ip=a", true),

@@ -27,7 +27,7 @@ pub(super) struct Limits {
     names: Option<BTreeSet<String>>,
     /// What each primitive is configured to hold: on all nodes (`None`), or on each by its name.
     identifiers: BTreeMap<String, BTreeMap<Option<String>, BTreeSet<Identifier>>>,
-    /// The primitives that are configured with each of those values.
+    /// The enabled primitives that are configured with each of those values.
     pub(super) users: BTreeMap<Identifier, BTreeSet<String>>,
     pub(super) has_fencing: bool,
     is_enforced: bool,
@@ -82,8 +82,11 @@ impl Limits {
     }
 
     fn with_identifiers(mut self, m: &mut Model) -> Limits {
+        let mut disabled = BTreeSet::new();
         for r in m.top.iter().flat_map(|&top| m.family(top)).filter(|&r| m[r].is_primitive()).collect::<Vec<_>>() {
             let name = if m[r].is(ResourceFlags::UNIQUE) { m.id(r) } else { primitive(m.id(r)) }.to_owned();
+            disabled
+                .extend((m[r].target_role == Some(policy_core::scheduler::model::Role::Stopped)).then(|| name.clone()));
             self.identifiers.entry(name).or_insert_with(|| {
                 let nodes =
                     if holdings::depends_on_node(m, r) { m.nodes_in_order().map(Some).collect() } else { vec![None] };
@@ -92,7 +95,7 @@ impl Limits {
                 nodes.into_iter().map(on).collect()
             });
         }
-        for (name, by_node) in &self.identifiers {
+        for (name, by_node) in self.identifiers.iter().filter(|it| !disabled.contains(it.0)) {
             for value in by_node.values().flatten() {
                 self.users.entry(value.clone()).or_default().insert(primitive(name).to_owned());
             }

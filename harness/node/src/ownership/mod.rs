@@ -12,8 +12,6 @@ mod removals;
 mod sharing;
 mod unseen_remotes;
 
-pub(crate) use self::duplicates::object_to_duplicate;
-
 use self::limits::Limits;
 use self::refusals::Refusals;
 use crate::cib::configured_members;
@@ -65,6 +63,7 @@ pub(crate) struct Ownership {
     waiting: BTreeMap<(Name, u32), controller::Operation>,
     limits: Option<Limits>,
     holdings: holdings::Holdings,
+    duplicates: duplicates::Duplicates,
     refusals: Refusals,
     hidden_migrations: migrations::HiddenMigrations,
     unseen: unseen_remotes::UnseenRemotes,
@@ -130,6 +129,7 @@ impl Ownership {
             holdings: holdings::Holdings::default(),
             refusals: Refusals::default(),
             hidden_migrations: migrations::HiddenMigrations::default(),
+            duplicates: duplicates::Duplicates::default(),
             unseen: unseen_remotes::UnseenRemotes::default(),
             outbox: Outbox::default(),
         }

@@ -30,6 +30,11 @@ impl Ownership {
             let busy: BTreeSet<&str> = active().map(|it| primitive(&it.0.1)).collect();
             let holders: BTreeSet<&str> =
                 active().filter(|it| it.1.identifiers.contains(value)).map(|it| primitive(&it.0.1)).collect();
+            // A disk that is used twice on one machine must still not be used on two.
+            let machines = active().filter(|it| it.1.identifiers.contains(value)).map(|it| &it.0.0);
+            if value.is_certain() && BTreeSet::from_iter(machines).len() < 2 {
+                continue;
+            }
             // One that still runs with other values is about to take this one over.
             let shares = |it: &&String| holders.contains(&***it) || !(value.is_certain() || busy.contains(&***it));
             let sharers: BTreeSet<String> = users.iter().filter(shares).cloned().collect();

@@ -96,7 +96,7 @@ impl Services {
             faults = added_without_target(&|agent| self.fencer.addressing(agent), cx.replica.trusted(), &after);
         }
         let problems = faults.iter().map(Fault::to_string).reduce(|all, next| format!("{all}; {next}"));
-        let problems = problems.or_else(|| crate::ownership::object_to_duplicate(&cx, &after));
+        let problems = problems.or_else(|| self.ownership.object_to_duplicate(&cx, &after));
         problems.map_or(Ok(()), |problems| Err(RequestError::Refused(problems)))?;
         self.requests.durability().need(&cx, request, Some(&after))
     }

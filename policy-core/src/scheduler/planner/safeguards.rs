@@ -10,7 +10,7 @@ use super::{correct_orderings, deadlocks};
 use crate::scheduler::actions::{first, is_unfenced};
 use crate::scheduler::graph::{Action, CompactGraph, ElementKind};
 use crate::scheduler::model::{
-    ActionFlags, ActionIx, ActionKey, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Task, sym,
+    ActionFlags, ActionIx, ActionKey, Model, NodeFlags, NodeIx, QuorumPolicy, ResourceFlags, ResourceIx, Task, sym,
 };
 use crate::scheduler::survivors;
 use cib_core::rules::is_true;
@@ -173,8 +173,10 @@ impl Safeguards {
         let Some(node) = m[unfencing].node else { return };
         let is_probe = |&a: &ActionIx| m[a].key == ActionKey::of(Task::Monitor) && is_planned(m, a);
         let has_disk = |&a: &ActionIx| m[a].node.is_some_and(|it| is_unfenced(m, it) && !m[it].is_remote_type());
+        // The status of a partition without quorum lacks what the majority has started.
+        let may_miss_copies = !m.quorate && m.options.no_quorum_policy != QuorumPolicy::Ignore;
         for r in survivors::unstoppable(m, node) {
-            if survivors::is_duplicate(m, r, survivors::pending_probes(m, r)) {
+            if may_miss_copies || survivors::is_duplicate(m, r, survivors::pending_probes(m, r)) {
                 self.blocked.insert(unfencing, format!("{} may be active there and on another node", m.id(r)));
             }
             let actions = survivors::instances(m, r).flat_map(|instance| m[instance].actions.iter().copied());
