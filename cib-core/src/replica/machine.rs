@@ -567,7 +567,7 @@ impl Replica {
         };
         let output = if outcome.result.is_ok() { self.update_trusted(earlier, request) } else { Output::Changed };
         if let Some(before) = attributes {
-            self.note_tentative(before);
+            self.note_tentative(before, request);
         }
         self.forget_overwritten(&in_effect);
         if outcome.changed {

@@ -93,8 +93,8 @@ pub struct Decoded {
     pub(super) tentative: Option<Written>,
 }
 
-/// The ids and names of the pairs that a member has changed tentatively.
-pub(super) type Written = Vec<(String, String)>;
+/// The ids and names of the pairs that a member has changed tentatively, each with the sequence of that membership.
+pub(super) type Written = Vec<(String, String, u64)>;
 
 impl Decoded {
     pub(super) fn encode(&self) -> Vec<u8> {
@@ -110,10 +110,11 @@ impl Decoded {
         }
         if let Some(pairs) = &self.tentative {
             let list = doc.append(doc.root(), "tentative");
-            for (id, name) in pairs {
+            for (id, name, sequence) in pairs {
                 let pair = doc.append(list, "nvpair");
                 doc.set_attr(pair, "id", id);
                 doc.set_attr(pair, "name", name);
+                doc.set_attr(pair, "sequence", &sequence.to_string());
             }
         }
         if let Some(fingerprint) = self.fingerprint {
@@ -128,7 +129,10 @@ impl Decoded {
         let claim = doc.attr(doc.root(), "cluster").and_then(Claim::decode);
         let term = doc.attr(doc.root(), "term").and_then(|text| text.parse().ok()).map(Term);
         let history = doc.attr(doc.root(), "history").and_then(History::parse);
-        let read = |pair| Some((doc.id(pair)?.to_owned(), doc.attr(pair, "name")?.to_owned()));
+        let read = |pair| {
+            let sequence = doc.attr(pair, "sequence")?.parse().ok()?;
+            Some((doc.id(pair)?.to_owned(), doc.attr(pair, "name")?.to_owned(), sequence))
+        };
         let tentative = doc.child(doc.root(), "tentative").map(|list| doc.children(list).filter_map(read).collect());
         Ok(Decoded { message: Message::of_document(doc)?, fingerprint, claim, term, history, tentative })
     }

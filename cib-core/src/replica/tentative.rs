@@ -26,6 +26,9 @@ pub struct Tentative {
     /// Element name and id of its set.
     kind: String,
     set: String,
+    /// The sequence of the membership in which it was written; 0 if that is not known.
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub(super) sequence: u64,
 }
 
 fn nodes(cib: &Document) -> impl Iterator<Item = XmlNode> {
@@ -51,6 +54,7 @@ impl Tentative {
                 id: cib.id(pair)?.to_owned(),
                 kind: cib.name(set).to_owned(),
                 set: cib.id(set)?.to_owned(),
+                sequence: 0,
             })
         };
         let sets = owners(cib).flat_map(|(_, owner)| cib.children(owner));
@@ -71,6 +75,7 @@ impl Tentative {
                 id: crate::xml::sanitize_id(&format!("nodes-{node}-{name}")),
                 kind: "instance_attributes".to_owned(),
                 set: format!("nodes-{node}"),
+                sequence: 0,
             },
         }
     }
@@ -106,7 +111,7 @@ impl Tentative {
     /// The record that there are tentative changes of other things, which cannot be repeated. No node has it.
     pub(super) fn of_others() -> Tentative {
         let [node, name, id, kind, set] = ["-", "other-settings", "-", "other", "-"].map(str::to_owned);
-        Tentative { node, name, value: None, base: None, id, kind, set }
+        Tentative { node, name, value: None, base: None, id, kind, set, sequence: 0 }
     }
 
     /// The request that makes this change.
@@ -144,6 +149,7 @@ impl Tentative {
             id: text("id")?,
             kind: doc.name(doc.root()).to_owned(),
             set: text("set")?,
+            sequence: text("sequence").and_then(|it| it.parse().ok()).unwrap_or(0),
         })
     }
 }
@@ -158,6 +164,9 @@ impl fmt::Display for Tentative {
         }
         for (name, text) in [("base", &self.base), ("value", &self.value)] {
             text.iter().for_each(|text| doc.set_attr(root, name, text));
+        }
+        if self.sequence > 0 {
+            doc.set_attr(root, "sequence", &self.sequence.to_string());
         }
         writeln!(f, "{LINE_START}{}{LINE_END}", doc.write_node(root, Style::Compact).replace("--", "-&#45;"))
     }

@@ -202,6 +202,22 @@ fn the_member_that_ran_last_keeps_the_values_of_a_name_that_it_found_right() {
 }
 
 #[test]
+fn a_write_that_changes_nothing_still_replaces_that_of_an_earlier_side() {
+    for has_restarted in [false, true] {
+        let mut c = Cluster::after([]);
+        c.run_alone(0);
+        c.agent_writes(0, set("data", "earlier"));
+        c.run_alone(1);
+        c.agent_writes(1, set("data", "old"));
+        if has_restarted {
+            *c.replica(1) = c.boot(1);
+        }
+        c.reunite();
+        assert_eq!([c.value(0, "data"), c.value(1, "data")], [Some("old"); 2], "{has_restarted}");
+    }
+}
+
+#[test]
 fn an_agents_write_that_cannot_be_repeated_is_reported_if_its_copy_loses() {
     let mut c = Cluster::after([]);
     c.run_alone(0);

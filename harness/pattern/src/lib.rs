@@ -90,8 +90,8 @@ impl Pattern {
                 .build(&regex)
                 .ok()?;
             let search =
-                |kind| PikeVM::builder().configure(PikeVM::config().match_kind(kind)).build_from_nfa(nfa.clone());
-            search(MatchKind::LeftmostFirst).ok().zip(search(MatchKind::All).ok())
+                |kind| PikeVM::builder().configure(PikeVM::config().match_kind(kind)).build_from_nfa(nfa.clone()).ok();
+            search(MatchKind::LeftmostFirst).zip(search(MatchKind::All))
         };
         // The translation is always well formed, so only a limit can fail.
         let (first, longest) = compile().ok_or(PatternError::TooLarge)?;

@@ -137,12 +137,18 @@ fn a_location_for_started_resources_holds_for_all() {
 #[test]
 fn a_changed_private_parameter_restarts_its_resource_unless_it_is_masked() {
     let digests = r#"op-digest="old" crm_feature_set="3.19.0" op-secure-params=" passwd " op-secure-digest"#;
-    let history = entry("start", 0, 1, 0, 0).replace("op-digest", digests);
-    for (value, restarts) in [("new", true), ("****", false), ("lrm://", false)] {
+    let with_value = entry("start", 0, 1, 0, 0).replace("op-digest", digests);
+    let without = with_value.replace("old", "f2317cad3d54cec5d7d7aa7d0bf35cf8");
+    for (history, value, restarts) in [
+        (&with_value, "new", true),
+        (&with_value, "****", false),
+        (&with_value, "lrm://", false),
+        (&without, "lrm://", true),
+    ] {
         let pair = format!(
             r#"<instance_attributes id="s"><nvpair id="p" name="passwd" value="{value}"/></instance_attributes>"#
         );
-        let cib = cluster(&dummy("a").replace("/>", &format!(">{pair}</primitive>")), "", &history);
+        let cib = cluster(&dummy("a").replace("/>", &format!(">{pair}</primitive>")), "", history);
         assert!(summary(&cib).is_empty(), "{value}");
         let plan = plan_transition(&cib, &PlanContext::default(), &Options::at(NOW)).unwrap();
         assert_eq!(plan.graph.write().contains("a_stop_0"), restarts, "{value}");

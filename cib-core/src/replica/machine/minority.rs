@@ -98,27 +98,38 @@ impl Replica {
     }
 
     pub(super) fn tentative_to_offer(&self) -> Option<Written> {
-        let pairs = self.changes_of_agents().map(|it| (it.id.clone(), it.name.clone()));
+        let pairs = self.changes_of_agents().map(|it| (it.id.clone(), it.name.clone(), it.sequence));
         (self.voters.is_none() && self.config.quorum_for_configuration).then(|| pairs.collect())
     }
 
-    /// What was offered by the members that last had quorum before this one, or after it. Release 0.6.0 offers nothing.
-    fn offered_by(&self, order: Ordering) -> Vec<Option<&Written>> {
-        let own = self.offers.get(&self.config.member).filter(|_| self.voters.is_none());
-        let members =
-            self.offers.iter().filter(|(_, it)| own.is_some_and(|own| it.authority.cmp(&own.authority) == order));
-        members.map(|(member, _)| self.minority.offered.get(member)).collect()
+    /// The members that last had quorum before this one, or after it. Those that have restarted since know that only
+    /// from their tentative changes.
+    fn members_that_ran(&self, order: Ordering) -> Vec<MemberId> {
+        let written = |member| self.minority.offered.get(member).into_iter().flatten().map(|it| it.2).max();
+        let last_run = |member| Some((self.offers.get(member)?.authority, written(member)));
+        let own = last_run(&self.config.member).filter(|_| self.voters.is_none());
+        self.offers.keys().filter(|member| own.is_some() && last_run(member).cmp(&own) == order).copied().collect()
+    }
+
+    /// Whether agents may have written such a pair on the side of a member. Release 0.6.0 names none, and counts their
+    /// writes as those of clients.
+    fn has_written(&self, member: &MemberId, is_meant: impl Fn(&str, &str) -> bool) -> bool {
+        let histories = self.histories.get(&self.config.member).zip(self.histories.get(member));
+        match self.minority.offered.get(member) {
+            Some(pairs) => pairs.iter().any(|(id, name, _)| is_meant(id, name)),
+            None => histories.is_some_and(|(own, other)| !own.contains(other)),
+        }
     }
 
     /// `fresh` is about to replace this copy. For each name that agents have written here, this copy's values replace
     /// those that agents have written on a side that ran earlier. An agent skips a value that it finds to be right.
     pub(super) fn overrule_earlier_agents(&mut self, fresh: &Document) {
-        let earlier = self.offered_by(Ordering::Less);
+        let earlier = self.members_that_ran(Ordering::Less);
         let names = BTreeSet::from_iter(self.changes_of_agents().map(|it| &it.name));
         if earlier.is_empty() || names.is_empty() {
             return;
         }
-        let is_offered = |id: &str| earlier.iter().any(|all| all.is_none_or(|all| all.iter().any(|it| it.0 == id)));
+        let is_offered = |pair: &str| earlier.iter().any(|member| self.has_written(member, |id, _| id == pair));
         let mut changes = Tentative::since(Tentative::all(fresh), &self.cib);
         changes.retain(|it| names.contains(&it.name) && is_offered(&it.id));
         self.minority.changes.retain(|known| changes.iter().all(|it| it.id != known.id));
@@ -127,8 +138,9 @@ impl Replica {
 
     /// Drops the changes of the names that agents have written on a side that ran later.
     pub(super) fn yield_to_later_agents(&mut self) {
-        let later = self.offered_by(Ordering::Greater);
-        let is_offered = |it: &&Tentative| later.iter().flatten().copied().flatten().any(|pair| pair.1 == it.name);
+        let later = self.members_that_ran(Ordering::Greater);
+        let is_offered =
+            |it: &&Tentative| later.iter().any(|member| self.has_written(member, |_, name| name == it.name));
         for change in Vec::from_iter(self.changes_of_agents().filter(is_offered).cloned()) {
             self.supersede(change);
         }
@@ -194,13 +206,26 @@ impl Replica {
     }
 
     /// Records what that request has changed. It is stored with the document, before the reply.
-    pub(super) fn note_tentative(&mut self, (before, others): (Vec<Tentative>, Vec<String>)) {
-        let others = (others != other_settings(&self.cib)).then(Tentative::of_others);
-        for change in Tentative::since(before, &self.cib).into_iter().chain(others) {
+    pub(super) fn note_tentative(&mut self, (before, others): (Vec<Tentative>, Vec<String>), request: &Request) {
+        let mut changes = Tentative::since(before, &self.cib);
+        // A value that is right here may have been changed by a rival.
+        if let Some(input) = request.input.as_ref().filter(|_| changes.is_empty() && !self.rivals.is_empty()) {
+            let is_named = |it: &Tentative| {
+                input.id(input.root()) == Some(&it.id) || input.find_id(input.root(), &it.id).is_some()
+            };
+            let named = Tentative::all(&self.cib).into_iter().filter(is_named);
+            changes.extend(named);
+            changes.iter_mut().for_each(|it| it.base = it.value.clone());
+        }
+        changes.iter_mut().for_each(|it| it.sequence = self.sequence);
+        changes.extend((others != other_settings(&self.cib)).then(Tentative::of_others));
+        for change in changes {
             match self.minority.changes.iter_mut().find(|known| known.id == change.id) {
-                Some(known) => known.value = change.value,
+                Some(known) if (&known.value, known.sequence) == (&change.value, change.sequence) => continue,
+                Some(known) => (known.value, known.sequence) = (change.value, change.sequence),
                 None => self.minority.changes.push(change),
             }
+            self.unsaved = true;
         }
     }
 

@@ -73,8 +73,9 @@ pub(crate) struct Durability {
     unmet: Option<Need>,
     /// Whether all nodes are present, and have stored the configuration.
     is_complete: bool,
-    /// The configuration with which the absent nodes have left. A setting may return to what it is there.
-    shared: Option<Document>,
+    /// The absent nodes, if all have left with one configuration, and that one.
+    /// A setting may return to what it is there.
+    shared: Option<(Vec<NodeId>, Document)>,
 }
 
 #[derive(Clone, Debug)]
@@ -106,9 +107,8 @@ impl Durability {
         let away = Vec::from_iter(absent(cx).into_iter().map(|id| cx.name_of(id)));
         let stricter_than = |before: &Document| tightened(before, after, &cx.scheduling(), &away);
         let mut settings = if is_checked { stricter_than(cx.cib()) } else { Vec::new() };
-        if let Some(shared) = self.shared.as_ref().filter(|_| !settings.is_empty()) {
-            let unknown = stricter_than(shared);
-            settings.retain(|setting| unknown.contains(setting));
+        if let Some((_, shared)) = self.shared.as_ref().filter(|_| !settings.is_empty()) {
+            settings = stricter_than(shared);
         }
         let Some(setting) = settings.first() else { return Ok(Some(Need::Members)) };
         // Without quorum, the replica refuses it for that reason.
@@ -155,12 +155,11 @@ impl Durability {
 
     /// Call this when the members or the health of their disks have changed.
     pub(crate) fn review(&mut self, cx: &Context<'_>) {
-        let (was_complete, is_absent) = (self.is_complete, !absent(cx).is_empty());
-        self.is_complete = !is_absent && able_others(cx).1 && cx.has_coordinator() && self.unmet.is_none();
-        if !is_absent {
-            self.shared = None;
-        } else if was_complete && self.changes.is_empty() {
-            self.shared = Some(crate::cib::configuration_of(cx.cib()));
+        let (was_complete, absent) = (self.is_complete, absent(cx));
+        self.is_complete = absent.is_empty() && able_others(cx).1 && cx.has_coordinator() && self.unmet.is_none();
+        self.shared.take_if(|(left, _)| *left != absent);
+        if was_complete && !absent.is_empty() && self.changes.is_empty() {
+            self.shared = Some((absent, crate::cib::configuration_of(cx.cib())));
         }
         self.unmet.take_if(|need| {
             let (mut holders, is_complete) = able_others(cx);

@@ -279,14 +279,16 @@ pub(crate) fn only_private_changed(m: &Model, r: ResourceIx, node: NodeIx, entry
 }
 
 /// Whether the configuration hides the private parameters of an entry: one is masked, as in a report, or `cibsecret`
-/// keeps them all.
+/// keeps them all now, and the operation had values for them.
 pub(crate) fn hides_private(m: &mut Model, r: ResourceIx, node: NodeIx, entry: EntryIx) -> bool {
     let parameters = config::parameters(m, r, Some(node));
     let names = Vec::from_iter(m[entry].secure_params.into_iter().flat_map(|list| listed(m.text(list))));
     let private = parameters.iter().filter(|&(name, _)| names.contains(&m.text(name)));
     let values = Vec::from_iter(private.map(|(_, value)| m.text(value)));
     values.iter().any(|value| value.starts_with("****") && value.bytes().all(|it| it == b'*'))
-        || !values.is_empty() && values.iter().all(|&value| value == SECRET)
+        || m[entry].digest != m[entry].secure_digest
+            && !values.is_empty()
+            && values.iter().all(|&value| value == SECRET)
 }
 
 /// The digests of a fence device's unfencing of a node [ST-16.9]: over all parameters, and without private ones.
