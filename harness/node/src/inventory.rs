@@ -77,6 +77,15 @@ impl Definition {
         self.parameters.iter().filter(|it| it.0.starts_with(FORMER))
     }
 
+    /// This one as the service was started, if a refresh has replaced a disk or address since.
+    pub(crate) fn before_refresh(&self) -> Option<Definition> {
+        let mut earlier = self.clone();
+        let former =
+            self.former().filter_map(|it| it.1.split_once('=')).map(|(name, value)| (name.into(), value.into()));
+        Arc::make_mut(&mut earlier.parameters).extend(Vec::from_iter(former).into_iter().rev());
+        (earlier != *self).then_some(earlier)
+    }
+
     /// What another definition needs in order to hold the disks and addresses of this one, too.
     pub(crate) fn kept_by(&self, controller: &Controller, other: &Definition) -> Vec<(String, String)> {
         let is_kept = |&(name, value): &(&String, &String)| {

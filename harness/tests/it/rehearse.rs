@@ -74,6 +74,9 @@ fn the_tutorial_passes_only_with_its_fencing() {
     let devices = "primitive fence-n1 stonith:fence_ipmilan params pcmk_host_list=n1 pcmk_delay_base=10s
 primitive fence-n2 stonith:fence_ipmilan params pcmk_host_list=n2";
     Rehearsal::new(&format!("{text}{devices}")).nodes(&["n1", "n2"]).test();
-    let report = Rehearsal::new(&format!("{text}property stonith-enabled=false")).nodes(&["n1", "n2"]).run().unwrap();
+    let report = Rehearsal::new(&text.replace("stonith-action=off", "stonith-enabled=false"))
+        .nodes(&["n1", "n2"])
+        .run()
+        .unwrap();
     assert!(report.summary().contains("1 error") && report.findings[0].cause.contains("stonith-enabled"), "{report}");
 }

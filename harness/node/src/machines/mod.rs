@@ -37,7 +37,7 @@ struct Machine {
     has_reported: bool,
 }
 
-/// A probe that may have to be repeated with the parameters of its entry ([OW-9.2]).
+/// A probe or stop that may have to be repeated with the parameters of its entry ([OW-9.2]).
 #[derive(Clone, Debug)]
 struct Probe {
     ordered: Operation,
@@ -270,6 +270,7 @@ impl Machines {
         let needs_entry = matches!(&*operation.task, "stop" | "demote" | "migrate_from");
         let entry =
             machine.inventory.entries().get(&*operation.resource).filter(|it| it.has_run && (is_probe || needs_entry));
+        let earlier = entry.filter(|_| operation.task == "stop").and_then(|it| it.definition.before_refresh());
         match entry.filter(|it| !it.definition.is_same_service(&Definition::of(operation))) {
             Some(entry) if needs_entry => entry.definition.apply_to(operation),
             Some(entry) => {
@@ -280,6 +281,12 @@ impl Machines {
                 machine.probes.insert(operation.call, Probe { ordered, repetition, may_find_another, first: None });
             }
             None => {}
+        }
+        // Only a stop with the earlier values proves that those are free, too.
+        if let Some(earlier) = earlier {
+            let (ordered, mut repetition) = (operation.clone(), operation.clone());
+            earlier.apply_to(&mut repetition);
+            machine.probes.insert(operation.call, Probe { ordered, repetition, may_find_another: false, first: None });
         }
         if let Some(role) = role_given_by(&operation.task).filter(|_| operation.remote.is_some()) {
             machine.inventory.begin(&operation.resource, role, Definition::of(operation));

@@ -11,7 +11,7 @@ use policy_core::coordinator::controller::{Operation, Report, op_status};
 pub(crate) enum Judgement {
     /// The machine is not connected, so the result goes to the controller as it is.
     Unrecorded(Report),
-    /// The probe is repeated with the parameters of the entry.
+    /// The probe or stop is repeated with the parameters of the entry.
     Repeated,
     /// The repetition does not count. Judge this result of this operation instead, then [send the
     /// entry](Machines::send_entry).
@@ -55,6 +55,11 @@ impl Machines {
                 machine.probes.insert(call, Probe { first: Some(report), ..probe });
                 self.outbox.push(Output::Run(repetition));
                 return Judgement::Repeated;
+            }
+            Some(Probe { ordered, first: Some(first), .. }) if seen.task == "stop" => {
+                // An earlier name that the agent rejects now, such as that of a moved file, was one for the same thing.
+                let is_rejected = report.op_status == op_status::DONE && matches!(report.rc, 2 | 5 | 6);
+                return Judgement::Replaced(Box::new(ordered), if is_rejected { first } else { report });
             }
             Some(Probe { ordered, repetition, first: Some(first), .. }) if !seen.finds_it_running() => {
                 // The service was changed by hand, too.
