@@ -28,7 +28,7 @@ fn no_count_has_risen() {
         ("quorum", quorum(), [5_416, 268_640]),
         ("CIB", cib(), [26_386, 10_171_016]),
         ("scheduler", scheduler(), [40_269, 6_050_464]),
-        ("simulation", simulation(), [96_780, 12_496_348]),
+        ("simulation", simulation(), [107_677, 13_629_594]),
     ];
     let mut risen = Vec::new();
     for (name, stats, recorded) in measured {

@@ -35,6 +35,9 @@ const DIFFERENT: &[(&str, &str)] = &[(
     "Pacemaker stores the valid result, but says that it does not follow its schema; here it is a success",
 )];
 
+/// Cases with an ACL that cannot be understood, which Pacemaker skips. Here they must be denied [CB-13.6].
+const DENIED: &[&str] = &["role-missing"];
+
 /// Whether a case says both that the operation failed because its result is not valid, and that this result was stored,
 /// which is valid. After a failure the document must be unchanged [CB-6.2], and a file is written only after success
 /// [CB-12.6].
@@ -95,6 +98,11 @@ fn group(group: &str) {
     for name in &names {
         let before = fs::read_to_string(dir.join(format!("{name}.in.xml"))).unwrap_or_default();
         let (expected, found) = (expected(&dir, name, &before), found(&dir, name, &work, &before));
+        if DENIED.contains(&name.as_str()) {
+            assert!(!cib_core::acl::unreadable(&Document::parse(&before).unwrap()).is_empty(), "{name}");
+            assert!(found.stdout.is_empty() && found.err.contains("Permission denied"), "{name}: {}", found.err);
+            continue;
+        }
         let parts = [
             ("stdout", expected.stdout.clone(), found.stdout),
             ("err", comparable(&expected.err), comparable(&found.err)),
