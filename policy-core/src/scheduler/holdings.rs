@@ -108,6 +108,11 @@ fn volume<'a>(agent: &str, parameters: impl Iterator<Item = (&'a str, &'a str)> 
     (agent == "LVM-activate").then(|| Some(format!("{}/{}", value("vgname")?, value("lvname")?)))?
 }
 
+/// Whether such a name is that of a logical volume in this group.
+pub fn is_volume_of(name: &str, group: &str) -> bool {
+    name.split_once('/').is_some_and(|it| it.0 == group)
+}
+
 /// Every identifier that a service with this agent and these parameters would take.
 fn taken<'a>(
     class: &str,
@@ -171,7 +176,11 @@ impl Holding {
     /// The name of a value that an operation needs for itself, and this instance holds. `is_apart` says that the
     /// operation starts its resource on another machine.
     pub fn conflict<'a>(&'a self, taken: &'a Holding, is_apart: bool) -> Option<&'a str> {
+        // The taker of a single logical volume has that beside its group.
+        let groups = Vec::from_iter(taken.identifiers.iter().filter(|it| it.is_certain() && it.name == "vgname"));
+        let is_part = |it: &&Identifier| matches!(groups[..], [group] if it.name == group.name && is_volume_of(&it.value, &group.value));
         let common = self.identifiers.intersection(&taken.identifiers).next();
+        let common = common.or_else(|| self.identifiers.iter().find(is_part));
         common.filter(|_| !(is_apart && self.is_shared && taken.is_shared)).map(|it| it.name.as_str())
     }
 }
@@ -253,6 +262,8 @@ mod tests {
             ("ocf:LVM-activate vgname=g lvname=a", "ocf:LVM-activate vgname=g lvname=b", None),
             ("ocf:LVM-activate vgname=g lvname=a", "ocf:LVM-activate vgname=g lvname=a", Some("vgname")),
             ("ocf:LVM-activate vgname=g", "ocf:LVM-activate vgname=g lvname=a", Some("vgname")),
+            ("ocf:LVM-activate vgname=g lvname=a", "ocf:LVM-activate vgname=g", Some("vgname")),
+            ("ocf:LVM-activate vgname=g lvname=a", "ocf:LVM-activate vgname=h", None),
             ("ocf:pgsql pgdata=/a pgctl=/c", "ocf:pgsql pgdata=/b pgctl=/c", None),
             ("ocf:pgsql pgdata=/a pgport=1", "ocf:pgsql pgdata=/a pgport=2", Some("pgdata")),
             ("systemd:db.service", "service:db", Some("unit")),

@@ -7,7 +7,7 @@ use cib_core::quoting::shell;
 use cib_core::rules::is_true;
 use cib_core::xml::Document;
 use policy_core::scheduler::graph::Primitive;
-use policy_core::scheduler::holdings::{ALLOW_DUPLICATE, depends_on_node, exclusive};
+use policy_core::scheduler::holdings::{ALLOW_DUPLICATE, depends_on_node, exclusive, is_volume_of};
 use policy_core::scheduler::model::{Kind, Model, ResourceFlags, ResourceIx, Role, base_name};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -54,6 +54,15 @@ fn users(cx: &Context<'_>, cib: &Document) -> [Users; 2] {
                 }
             }
         }
+    }
+    users.map(with_volumes)
+}
+
+/// Counts the users of logical volumes among those of their whole group, if that has any.
+fn with_volumes(mut users: Users) -> Users {
+    let volumes = Vec::from_iter(users.iter().filter(|it| it.0.0 == "vgname").map(|it| (it.0.1.clone(), it.1.clone())));
+    for ((_, group), all) in users.iter_mut().filter(|it| it.0.0 == "vgname") {
+        all.extend(volumes.iter().filter(|it| is_volume_of(&it.0, group)).flat_map(|it| it.1.clone()));
     }
     users
 }
