@@ -30,7 +30,7 @@ fn now() -> Duration {
 /// Prints its events with their times, and resigns when it reads a line.
 async fn member(name: &str, addresses: &[String]) {
     let members = NAMES.into_iter().zip(addresses);
-    let fleet = Fleet::join(Config::new(name).members(members)).await.expect("joins");
+    let fleet = Fleet::join(Config::new(name).members(members).in_memory()).await.expect("joins");
     let mut views = fleet.views();
     tokio::spawn(async move {
         while let Some(view) = views.next().await {

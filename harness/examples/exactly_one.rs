@@ -10,7 +10,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let name = std::env::args().nth(1).ok_or("which member is this: n1, n2 or n3?")?;
     let port: u16 = std::env::args().nth(2).map_or(Ok(7000), |port| port.parse())?;
     let members = [1, 2, 3].map(|n| (format!("n{n}"), format!("127.0.0.1:{}", port + n)));
-    let fleet = Fleet::join(Config::new(&name).members(members)).await?;
+    // This fleet has no data to keep. One that has needs `state_dir`.
+    let fleet = Fleet::join(Config::new(&name).members(members).in_memory()).await?;
 
     let mut billing = fleet.exactly_one("billing");
     while let Some(turn) = billing.turn().await {

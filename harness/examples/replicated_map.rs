@@ -10,7 +10,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let members = [1, 2, 3].map(|n| (format!("n{n}"), format!("127.0.0.1:{}", port + n)));
     let mut fleets = Vec::new();
     for (name, _) in &members {
-        fleets.push(Fleet::join(Config::new(name).members(members.clone())).await?);
+        // The prices end with this process. With `state_dir` instead, they would survive it.
+        fleets.push(Fleet::join(Config::new(name).members(members.clone()).in_memory()).await?);
     }
     let (one, two) = (fleets[0].map("prices").typed::<u32>(), fleets[1].map("prices").typed::<u32>());
     let mut changes = fleets[2].map("prices").typed::<u32>().watch("").await;

@@ -13,7 +13,7 @@
 //! #[tokio::main(flavor = "current_thread")]
 //! async fn main() -> Result<(), harness::fleet::JoinError> {
 //!     let members = [("n1", "127.0.0.1:7001"), ("n2", "127.0.0.1:7002"), ("n3", "127.0.0.1:7003")];
-//!     let fleet = Fleet::join(Config::new("n1").members(members)).await?;
+//!     let fleet = Fleet::join(Config::new("n1").members(members).state_dir("data/n1")).await?;
 //!     let mut billing = fleet.exactly_one("billing");
 //!     while let Some(turn) = billing.turn().await {
 //!         println!("this process is the leader, with token {}", turn.token());

@@ -89,7 +89,7 @@ async fn three() -> Vec<Replicated<Last>> {
     let members = ["n1", "n2", "n3"].into_iter().zip(ports);
     let mut states = Vec::new();
     for name in ["n1", "n2", "n3"] {
-        let fleet = Fleet::join(Config::new(name).members(members.clone())).await.expect("joins");
+        let fleet = Fleet::join(Config::new(name).members(members.clone()).in_memory()).await.expect("joins");
         states.push(fleet.replicated("last", Last::default()).await.expect("registers"));
     }
     for state in &states {

@@ -126,7 +126,8 @@ async fn three() -> [Fleet; 3] {
 
 /// Three members that have found each other.
 async fn joined(members: &[(String, String); 3], also: impl Fn(Config) -> Config) -> [Fleet; 3] {
-    let config = |n: usize| Config::new(&members[n].0).members(members.clone()).secret(SECRET).suspect_after(LONG);
+    let config =
+        |n: usize| Config::new(&members[n].0).in_memory().members(members.clone()).secret(SECRET).suspect_after(LONG);
     let join = async |n| Fleet::join(also(config(n))).await.unwrap();
     let fleets = [join(0).await, join(1).await, join(2).await];
     together(&fleets.each_ref()).await;
@@ -236,7 +237,7 @@ async fn a_map_is_the_same_everywhere() {
 #[tokio::main(flavor = "current_thread")]
 async fn a_minority_refuses_writes() {
     let members = members(port());
-    let fleet = Fleet::join(Config::new("n1").members(members)).await.unwrap();
+    let fleet = Fleet::join(Config::new("n1").in_memory().members(members)).await.unwrap();
     let outcome = timeout(TIMEOUT, fleet.map("a").put("b", "c")).await.expect("an outcome");
     std::assert_matches!(outcome, Outcome::Refused(_));
     let mut candidate = fleet.exactly_one("a");
@@ -294,7 +295,9 @@ fn members_come_and_go_while_it_runs() {
         members.push(("n4".to_owned(), format!("127.0.0.1:{}", self::port() + 1)));
         one.add_member("n4", &members[3].1).await.in_time().unwrap();
         let four =
-            Fleet::join(Config::new("n4").members(members.clone()).secret(SECRET).suspect_after(LONG)).await.unwrap();
+            Fleet::join(Config::new("n4").in_memory().members(members.clone()).secret(SECRET).suspect_after(LONG))
+                .await
+                .unwrap();
         until("the new member votes", async || two.look(|services| services.voters().len()).await == Some(4)).await;
         four.current().await.in_time().unwrap();
         assert_eq!(four.map("test").get("key").await.unwrap().value, "1");
@@ -305,7 +308,9 @@ fn members_come_and_go_while_it_runs() {
         two.replace_member("n3", "n5", &address).await.in_time().unwrap();
         members[2] = ("n5".to_owned(), address);
         let five =
-            Fleet::join(Config::new("n5").members(members.clone()).secret(SECRET).suspect_after(LONG)).await.unwrap();
+            Fleet::join(Config::new("n5").in_memory().members(members.clone()).secret(SECRET).suspect_after(LONG))
+                .await
+                .unwrap();
         until("all know the names", async || one.view().members == ["n1", "n2", "n4", "n5"]).await;
         put(&five, "2").await;
 
@@ -341,7 +346,9 @@ fn the_secret_changes_without_an_interruption() {
         assert_eq!(first.await.unwrap(), Ok(()));
         put(&one, "new").await;
         three.leave().await;
-        let three = Fleet::join(Config::new("n3").members(members).secret(other).suspect_after(LONG)).await.unwrap();
+        let three = Fleet::join(Config::new("n3").in_memory().members(members).secret(other).suspect_after(LONG))
+            .await
+            .unwrap();
         until("who comes with the new one is let in", async || three.view().members.len() == 3).await;
         assert!(one.change_secret("short").await.unwrap_err().to_string().contains("can be guessed"));
     });
@@ -376,7 +383,7 @@ fn a_wrong_member_list_is_reconciled_without_losing_a_lease() {
         let port = port();
         let members = members(port);
         let join = |name: &str, members: Vec<(String, String)>| {
-            Fleet::join(Config::new(name).members(members).secret(SECRET).suspect_after(LONG))
+            Fleet::join(Config::new(name).in_memory().members(members).secret(SECRET).suspect_after(LONG))
         };
         let one = join("n1", members.to_vec()).await.unwrap();
         let two = join("n2", members.to_vec()).await.unwrap();
@@ -406,7 +413,7 @@ fn an_unlisted_process_is_rejected_and_both_sides_report_it() {
         let port = port();
         let members = members(port);
         let join = |name: &str, members: &[(String, String)]| {
-            Fleet::join(Config::new(name).members(members.to_vec()).suspect_after(LONG))
+            Fleet::join(Config::new(name).in_memory().members(members.to_vec()).suspect_after(LONG))
         };
         let (one, _two) = (join("n1", &members).await.unwrap(), join("n2", &members).await.unwrap());
         let kept = keep_leading(&one).await;
@@ -431,7 +438,7 @@ fn a_list_changes_from_process_to_process() {
         let three = members(port).to_vec();
         let four = [three.clone(), vec![("n4".to_owned(), format!("127.0.0.1:{}", self::port() + 1))]].concat();
         let join = |name: &str, members: &[(String, String)]| {
-            Fleet::join(Config::new(name).members(members.to_vec()).suspect_after(LONG))
+            Fleet::join(Config::new(name).in_memory().members(members.to_vec()).suspect_after(LONG))
         };
         let mut fleets = Vec::new();
         for (name, _) in &three {

@@ -27,7 +27,7 @@ impl Log {
 #[tokio::main(flavor = "current_thread")]
 pub(super) async fn a_minority_reports_missing_members_and_wrong_secrets() {
     let (members, log) = (members(port()), Log::default());
-    let config = |name: &str| Config::new(name).members(members.clone()).patience(Duration::from_secs(1));
+    let config = |name: &str| Config::new(name).in_memory().members(members.clone()).patience(Duration::from_secs(1));
     let one = Fleet::join(log.of(config("n1").secret(SECRET))).await.unwrap();
     let _three = Fleet::join(config("n3").secret([8; 32])).await.unwrap();
     log.says("n3 has another key or secret").await;
@@ -84,7 +84,7 @@ pub(super) fn a_waiting_member_names_the_holder() {
 
 #[tokio::main(flavor = "current_thread")]
 pub(super) async fn refusals_name_their_limits() {
-    let fleet = Fleet::join(Config::new("n1").members(members(port()).into_iter().take(1))).await.unwrap();
+    let fleet = Fleet::join(Config::new("n1").in_memory().members(members(port()).into_iter().take(1))).await.unwrap();
     together(&[&fleet]).await;
     let (map, told) = (fleet.map("a"), |outcome: Outcome| outcome.done().unwrap_err().to_string());
     let send = |message: Vec<u8>| fleet.request(harness::fleet::Request::send("q", message));
@@ -148,7 +148,7 @@ impl AsyncState for Count {
 pub(super) fn a_slow_state_delays_nothing_else() {
     unless_starved(async || {
         let (members, count) = (members(port()), Count::default());
-        let join = |name: &str| Fleet::join(Config::new(name).members(members.clone()).suspect_after(LONG));
+        let join = |name: &str| Fleet::join(Config::new(name).in_memory().members(members.clone()).suspect_after(LONG));
         let (one, two) = (join("n1").await.unwrap(), join("n2").await.unwrap());
         let slow = one.replicated_slow("count", count.clone()).await.unwrap();
         let awaiting = two.replicated_async("count", count.clone()).await.unwrap();
@@ -197,7 +197,7 @@ impl Names {
         let names = self.clone();
         let resolver =
             move |host: &str| names.0.lock().unwrap().get(host).cloned().ok_or(std::io::Error::other("unknown"));
-        Config::new(name).secret(SECRET).port(port).suspect_after(LONG).resolver(resolver)
+        Config::new(name).in_memory().secret(SECRET).port(port).suspect_after(LONG).resolver(resolver)
     }
 }
 

@@ -5,7 +5,7 @@ use harness::fleet::News;
 
 async fn alone() -> Fleet {
     let [own, ..] = members(port());
-    Fleet::join(Config::new("n1").members([own]).suspect_after(LONG)).await.unwrap()
+    Fleet::join(Config::new("n1").in_memory().members([own]).suspect_after(LONG)).await.unwrap()
 }
 
 #[tokio::main(flavor = "current_thread")]

@@ -119,7 +119,8 @@ pub(super) async fn a_new_member_reads_nothing_before_it_has_the_state() {
     let [n1, _n2, n3] = joined(&members, |config| config).await;
     register(&n1, Release::Accepts).await.command("old").await.done().unwrap();
     n3.leave().await;
-    let n3 = Fleet::join(Config::new("n3").members(members).secret(SECRET).suspect_after(LONG)).await.unwrap();
+    let n3 =
+        Fleet::join(Config::new("n3").in_memory().members(members).secret(SECRET).suspect_after(LONG)).await.unwrap();
     assert_eq!(register(&n3, Release::Accepts).await.read(|count| count.0).await, Some(1));
 }
 

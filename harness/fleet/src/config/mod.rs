@@ -196,6 +196,12 @@ pub enum ConfigError {
     /// [`Config::lease_duration`] is out of range.
     #[error("lease_duration is {0:?}: it must be between suspect_after and {max:?}", max = MAX_LEASE)]
     Lease(Duration),
+    /// A voting member has neither [`Config::state_dir`] nor [`Config::in_memory`].
+    #[error(
+        "this member has no place for its data: give it a .state_dir(...) of its own, or accept with .in_memory() \
+         that the data is lost when a majority stops"
+    )]
+    NoStorage,
 }
 
 /// The configuration of one process. All processes use the same settings, except for their name and state directory.
@@ -220,6 +226,8 @@ pub struct Config {
     pub(super) members: Vec<(String, Addresses)>,
     pub(super) secret: Option<Vec<u8>>,
     pub(super) state_dir: Option<PathBuf>,
+    /// The program has chosen to have no `state_dir`.
+    in_memory: bool,
     pub(super) port: u16,
     pub(super) suspect_after: Duration,
     pub(super) lease_duration: Option<Duration>,
@@ -248,6 +256,7 @@ impl std::fmt::Debug for Config {
             .field("members", &self.members)
             .field("secret", &self.secret.as_ref().map(|_| "..."))
             .field("state_dir", &self.state_dir)
+            .field("in_memory", &self.in_memory)
             .field("port", &self.port)
             .field("suspect_after", &self.suspect_after)
             .field("lease_duration", &self.lease())
@@ -270,6 +279,7 @@ impl Config {
             members: Vec::new(),
             secret: None,
             state_dir: None,
+            in_memory: false,
             port: PORT,
             suspect_after: Duration::from_millis(500),
             lease_duration: None,
@@ -409,13 +419,19 @@ impl Config {
 
     /// Sets the directory for durable state. Each member needs its own; it is created if missing.
     ///
-    /// Without one, replicated state is lost when a majority stops at the same time, and a restarted member counts as
-    /// new. With one, writes are refused until every member has joined once ([`View::awaited`](crate::View)), because a
-    /// new directory cannot be distinguished from a lost one.
+    /// A voting member needs this or [`in_memory`](Self::in_memory). Make the same choice for all members.
     #[must_use]
-    pub fn state_dir(mut self, directory: impl Into<PathBuf>) -> Self {
-        self.state_dir = Some(directory.into());
-        self
+    pub fn state_dir(self, directory: impl Into<PathBuf>) -> Self {
+        Config { state_dir: Some(directory.into()), in_memory: false, ..self }
+    }
+
+    /// Stores nothing, instead of using a [`state_dir`](Self::state_dir). **Acknowledged writes can then be lost**:
+    /// data lasts only while a majority keeps running. It suits leader election, caches and tests.
+    ///
+    /// A restarted member also forgets the members that were added, so give the fleet directories before it grows.
+    #[must_use]
+    pub fn in_memory(self) -> Self {
+        Config { state_dir: None, in_memory: true, ..self }
     }
 
     /// Sets the UDP port for addresses without one. Each further link uses the next port. The default is [`PORT`].
@@ -484,7 +500,11 @@ impl Config {
     /// # Errors
     /// The first problem found, with advice on how to fix it.
     pub fn check(&self) -> Result<(), ConfigError> {
-        self.endpoints().map(|_| ())
+        self.endpoints()?;
+        if self.state_dir.is_none() && !self.in_memory && !self.read_only {
+            return Err(ConfigError::NoStorage);
+        }
+        Ok(())
     }
 
     /// The node ID for a member name. It is independent of the other members, and stable across releases.
@@ -574,8 +594,19 @@ fn is_name(name: &str) -> bool {
 mod tests {
     use super::*;
 
+    const THREE: [(&str, &str); 3] = [("n1", "127.0.0.1:7001"), ("n2", "127.0.0.1:7002"), ("n3", "127.0.0.1:7003")];
+
     fn three() -> Config {
-        Config::new("n1").members([("n1", "127.0.0.1:7001"), ("n2", "127.0.0.1:7002"), ("n3", "127.0.0.1:7003")])
+        Config::new("n1").members(THREE).in_memory()
+    }
+
+    #[test]
+    fn a_voter_must_choose_its_storage_and_the_last_choice_counts() {
+        assert_eq!(Config::new("n1").members(THREE).check(), Err(ConfigError::NoStorage));
+        assert_eq!(Config::new("reader").members(THREE).read_only().check(), Ok(()));
+        assert_eq!(Config::new("pod-3").stateful_set("set", 3).secret([7; 32]).check(), Ok(()));
+        assert_eq!(three().state_dir("a").state_dir, Some("a".into()));
+        assert_eq!(three().state_dir("a").in_memory().state_dir, None);
     }
 
     fn assert_error(config: &Config, text: &str) {
@@ -604,7 +635,7 @@ mod tests {
     #[test]
     fn addresses_are_taken_in_every_usual_form() {
         let v6: IpAddr = "fd00::1".parse().unwrap();
-        let config = Config::new("a").secret([1; 32]);
+        let config = Config::new("a").secret([1; 32]).in_memory();
         config.clone().members([("a", v6)]).check().unwrap();
         config.clone().members([("a", SocketAddr::new(v6, 9))]).check().unwrap();
         config.clone().members([("a", "[fd00::1]:9")]).check().unwrap();

@@ -111,6 +111,7 @@ impl Stepped {
     /// As [`Fleet::join`].
     pub fn with_version(start: Start, version: u32, now: Duration) -> Result<(Stepped, Fleet), JoinError> {
         let config = Config::new(start.name.clone()).members(start.addresses.clone()).state_version(version);
+        let config = if start.stored.is_some() { config.state_dir("") } else { config.in_memory() };
         Stepped::with_config(config, start, now)
     }
 

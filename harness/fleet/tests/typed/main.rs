@@ -372,7 +372,7 @@ async fn reads_fail_or_warn_on_a_member_that_left_without_a_replica() {
     let members = [("n1", &own), ("n2", &silent)].map(|(name, it)| (name, it.local_addr().unwrap().to_string()));
     drop(own);
     let (sender, mut lines) = tokio::sync::mpsc::unbounded_channel();
-    let config = Config::new("n1").members(members).log(move |line| _ = sender.send(line.to_owned()));
+    let config = Config::new("n1").members(members).in_memory().log(move |line| _ = sender.send(line.to_owned()));
     let fleet = Fleet::join(config).await.unwrap();
     let (map, jobs) = (fleet.map("it").typed::<u8>(), fleet.jobs::<u8>("it", Retry::new(1, Duration::ZERO)));
     let (one, all, count, ()) = tokio::join!(map.get("key"), map.try_entries(""), jobs.try_len(), fleet.leave());

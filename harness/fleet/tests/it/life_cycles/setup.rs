@@ -71,7 +71,7 @@ impl Setup {
         if let Some(factor) = self.lease_factor {
             config = config.lease_duration(self.suspect_after * factor);
         }
-        let config = if self.state_dir { config.state_dir("/data") } else { config };
+        let config = if self.state_dir { config.state_dir("/data") } else { config.in_memory() };
         match self.naming {
             Naming::StatefulSet => config.stateful_set(dns::SERVICE, self.members.len() as u8),
             _ => config.members(self.members.iter().map(|&member| (name(member), self.endpoint(member)))),

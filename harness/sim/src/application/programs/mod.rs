@@ -137,7 +137,7 @@ struct OfNode {
 pub(crate) fn check(nodes: &[String]) -> Result<(), BuildError> {
     let Some(first) = nodes.first() else { return Ok(()) };
     let members = nodes.iter().enumerate().map(|(i, name)| (name.clone(), address(i)));
-    Config::new(first).members(members).check().map_err(|error| BuildError::Nodes(error.to_string()))
+    Config::new(first).members(members).in_memory().check().map_err(|error| BuildError::Nodes(error.to_string()))
 }
 
 impl Programs {
