@@ -10,7 +10,7 @@
 //! A line is `OBJECT CALL > QUESTION` or `OBJECT CALL < ANSWER`. Their order in the file is their order in time. A call
 //! without an answer may still take effect; one that is answered `-` has none.
 
-use harness::fleet::{Config, Fleet, Outcome, Refusal, Request, RequestError, Retry};
+use harness::fleet::{Config, Fleet, NotDone, Refusal, Request, RequestError, Retry};
 use harness::sim::{Faults, Simulation};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
@@ -62,13 +62,13 @@ impl Client<'_> {
         timeout(ROUND * 10, answer).await.into_iter().flatten().for_each(|answer| note(format!("< {answer}")));
     }
 
-    async fn change(&self, question: &str, change: impl Future<Output = Outcome>) {
+    async fn change<T>(&self, question: &str, change: impl Future<Output = Result<T, NotDone>>) {
         let answer = async {
             match change.await {
-                Outcome::Done { .. } => Some("ok".to_owned()),
-                Outcome::Refused(Refusal::Changed { .. }) => Some("changed".to_owned()),
-                Outcome::Refused(_) => Some("-".to_owned()),
-                _ => None,
+                Ok(_) => Some("ok".to_owned()),
+                Err(NotDone::Refused(Refusal::Changed { .. })) => Some("changed".to_owned()),
+                Err(NotDone::Refused(_)) => Some("-".to_owned()),
+                Err(_) => None,
             }
         };
         self.call(question, answer).await;
@@ -76,7 +76,8 @@ impl Client<'_> {
 
     async fn map(&self, choice: u8, stale: bool) {
         let (map, new) = (self.fleet.map(&self.object), self.word());
-        match (choice, map.get("key").await) {
+        let Ok(old) = map.get("key").await else { return };
+        match (choice, old) {
             (0, _) => self.change(&format!("put {new}"), map.put("key", new)).await,
             (1, _) => self.change("put none", map.delete("key")).await,
             (2..=4, None) => self.change(&format!("swap none {new}"), map.insert("key", new)).await,
@@ -88,7 +89,7 @@ impl Client<'_> {
                     if !stale {
                         map.current().await.ok()?;
                     }
-                    Some(map.get("key").await.map_or("none".to_owned(), |entry| text(&entry.value)))
+                    Some(map.get("key").await.ok()?.map_or("none".to_owned(), |entry| text(&entry.value)))
                 };
                 self.call("get", read).await;
             }
@@ -103,7 +104,8 @@ impl Client<'_> {
         let holds = format!("holds {}", lock.token().as_i64());
         sleep(ROUND / 4).await;
         // Check the lock with the other members, and by the local clock.
-        self.change(&holds, self.fleet.request(Request::current().under(&self.object, lock.token()))).await;
+        let check = self.fleet.request(Request::current().under(&self.object, lock.token()));
+        self.change(&holds, async { check.await.done() }).await;
         self.call(&holds, async { lock.is_mine().then(|| "ok".to_owned()) }).await;
     }
 
@@ -132,7 +134,7 @@ impl Client<'_> {
             3 | 4 => {
                 self.call("len", async {
                     self.fleet.current().await.ok()?;
-                    Some(queue.len().await.to_string())
+                    Some(queue.len().await.ok()?.to_string())
                 })
                 .await
             }
@@ -160,7 +162,7 @@ async fn work(fleet: Fleet, history: Arc<History>, stale: bool) {
     loop {
         // All clients start on one event, so that their calls overlap. A partitioned client continues slowly.
         if timeout(ROUND, fleet.subscribe("go").await.next()).await.is_err()
-            && !matches!(timeout(ROUND, fleet.publish("go", "")).await, Ok(Outcome::Done { .. }))
+            && !matches!(timeout(ROUND, fleet.publish("go", "")).await, Ok(Ok(_)))
         {
             sleep(ROUND * 3).await;
         }

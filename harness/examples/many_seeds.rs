@@ -29,9 +29,9 @@ async fn number_invoices(fleet: Fleet, printed: Arc<Printed>) {
     let (mut billing, numbers) = (fleet.exactly_one("billing"), fleet.map("numbers"));
     while let Some(turn) = billing.turn().await {
         let work = async {
-            let last = numbers.get("last").await;
+            let Ok(last) = numbers.get("last").await else { return };
             let next = 1 + last.map_or(0, |last| String::from_utf8_lossy(&last.value).parse().unwrap());
-            if numbers.put("last", next.to_string()).await.done().is_ok() {
+            if numbers.put("last", next.to_string()).await.is_ok() {
                 printed.lock().unwrap().push(next);
             }
             tokio::time::sleep(Duration::from_millis(100)).await;

@@ -77,7 +77,7 @@ async fn serve(socket: TcpStream, acceptor: TlsAcceptor, map: Map) -> Result<()>
 
 async fn put(mut incoming: RecvStream, mut responder: SendResponse<Bytes>, map: Map) -> Result<()> {
     let request: PutRequest = grpc::decode(grpc::read_body(&mut incoming).await?)?;
-    let outcome = map.put(request.key, request.value).await.done();
+    let outcome = map.put(request.key, request.value).await;
     let response = Response::builder().header("content-type", grpc::CONTENT_TYPE).body(())?;
     let mut outgoing = responder.send_response(response, false)?;
     let mut trailers = HeaderMap::new();

@@ -62,7 +62,7 @@ async fn entries(cluster: &mut Cluster, count: usize) {
     fill(cluster, count, BATCH, Batch::with_session).await;
     cluster.report(&format!("**{count} ephemeral entries**: write")).await;
     cluster.snapshots().await;
-    assert_eq!(cluster.client().map("m").entries("").await.len(), count);
+    assert_eq!(cluster.client().map("m").entries("").await.unwrap().len(), count);
     cluster.report("list all").await;
     cluster.client().map("m").watch("").await.next().await.unwrap();
     cluster.report("watch all").await;
@@ -131,7 +131,7 @@ async fn jobs(cluster: &mut Cluster, count: usize) {
         }
     });
     senders.collect::<JoinSet<_>>().join_all().await;
-    assert_eq!(queue().len().await, count);
+    assert_eq!(queue().len().await.unwrap(), count);
     let workers = (0..BATCH).map(|_| queue()).map(|queue| async move {
         for _ in 0..count / BATCH {
             queue.next().await.unwrap().fail("no").await.unwrap();

@@ -8,7 +8,7 @@ mod raft;
 mod sampled;
 
 use bytes::Bytes;
-use harness_fleet::{Config, Context, Fleet, Outcome, Replicated, Snapshot, State};
+use harness_fleet::{Config, Context, Fleet, Replicated, Snapshot, State};
 use std::future::Future;
 use std::net::UdpSocket;
 use std::time::{Duration, Instant};
@@ -93,7 +93,7 @@ async fn three() -> Vec<Replicated<Last>> {
         states.push(fleet.replicated("last", Last::default()).await.expect("registers"));
     }
     for state in &states {
-        while !matches!(state.command("begin").await, Outcome::Done { .. }) {}
+        while state.command("begin").await.is_err() {}
     }
     states
 }
@@ -123,7 +123,7 @@ fn main() {
                     let (state, payload) = (states[client % members].clone(), payload.clone());
                     move || {
                         let (state, payload) = (state.clone(), payload.clone());
-                        async move { std::assert_matches!(state.command(payload).await, Outcome::Done { .. }) }
+                        async move { std::assert_matches!(state.command(payload).await, Ok(_)) }
                     }
                 });
                 let ours = if only == Some("openraft") { None } else { Some(ours.await) };

@@ -2,7 +2,6 @@
 
 use bytes::Bytes;
 use criterion::{BenchmarkId, Criterion, SamplingMode, Throughput};
-use harness_fleet::Outcome;
 use std::cell::LazyCell;
 use std::time::{Duration, Instant};
 use tokio::runtime::Runtime;
@@ -32,7 +31,7 @@ pub(crate) fn with_criterion() {
             b.iter_custom(|rounds| {
                 let clients = inputs.clone().map(|(state, payload)| async move {
                     for _ in 0..rounds {
-                        std::assert_matches!(state.command(payload.clone()).await, Outcome::Done { .. });
+                        std::assert_matches!(state.command(payload.clone()).await, Ok(_));
                     }
                 });
                 time(&runtime, clients)

@@ -15,9 +15,9 @@
 //! ```
 //!
 //! At the end of its input it leaves. `.ci/fleet_processes.py` also compiles it against release 0.6.0, so it may
-//! only use what that release has.
+//! only use what is the same in that release. That is why it reads and writes with the low-level calls.
 
-use harness_fleet::{Bytes, Config, Context, ExactlyOne, Fleet, Replicated, Request, Retry, Snapshot, State};
+use harness_fleet::{Batch, Bytes, Config, Context, ExactlyOne, Fleet, Replicated, Request, Retry, Snapshot, State};
 use std::error::Error;
 use std::time::Duration;
 
@@ -47,6 +47,9 @@ fn filled(key: &[u8], size: usize) -> Vec<u8> {
     value
 }
 
+/// The prefix of the keys of the map "map".
+const MAP: &str = "map\0";
+
 struct Member {
     fleet: Fleet,
     words: Replicated<Words>,
@@ -55,30 +58,37 @@ struct Member {
 
 impl Member {
     async fn answer(&mut self, line: &str) -> Result<String, Box<dyn Error>> {
-        let map = self.fleet.map("map");
         let jobs = |name| self.fleet.jobs::<Vec<u8>>(name, Retry::new(u32::MAX, Duration::ZERO));
         let mut found: Vec<Bytes> = Vec::new();
         match line.split_whitespace().collect::<Vec<_>>()[..] {
-            ["put", key, size] => drop(map.put(key, filled(key.as_bytes(), size.parse()?)).await.done()?),
+            ["put", key, size] => {
+                let batch = Batch::new().put([MAP, key].concat(), filled(key.as_bytes(), size.parse()?));
+                self.fleet.request(Request::write(batch)).await.done()?;
+            }
             ["send", word] => {
                 // A job is ordered behind those that its sender has seen.
                 self.fleet.current().await?;
                 jobs("jobs").send(&word.into()).await?;
             }
             ["post", word] => drop(self.fleet.request(Request::send("messages", word.to_owned())).await.done()?),
-            ["append", word] => drop(self.words.command(word.to_owned()).await.done()?),
+            ["append", word] => drop(self.fleet.request(Request::command("words", word.to_owned())).await.done()?),
             ["keys"] => {
-                let entries = map.current().await?.entries("").await.into_iter();
+                self.fleet.current().await?;
+                let entries = self.fleet.look(|services| services.snapshot_entries(MAP.as_bytes()).collect::<Vec<_>>());
+                let entries = entries.await.ok_or("this member has left")?.into_iter();
+                let entries = entries.map(|(key, entry)| (key.slice(MAP.len()..), entry));
                 let intact = entries.filter(|(key, entry)| entry.value == filled(key, entry.value.len().max(1)));
                 found.extend(intact.map(|(key, _)| key));
             }
             ["drain", name] => {
                 let queue = jobs(name);
                 self.fleet.current().await?;
-                while !queue.is_empty().await {
+                let count = |name: String| self.fleet.look(move |services| services.job_count(&name));
+                while count(name.to_owned()).await != Some(0) {
                     let job = queue.next().await.ok_or("this member has left")?;
                     found.push(job.job()?.into());
                     job.done().await?;
+                    self.fleet.current().await?;
                 }
             }
             ["words"] => found.push(self.words.read_current(|words| words.0.clone()).await?.into()),

@@ -93,9 +93,6 @@ pub enum CodecError {
         /// What is wrong.
         reason: String,
     },
-    /// There is nothing to decode, and the entry may exist all the same.
-    #[error("cannot read: this member has left the fleet without a replica")]
-    NoReplica,
 }
 
 /// An error from a typed request.
@@ -114,6 +111,15 @@ pub enum RequestError {
     /// The command was applied, but this program cannot read the reply.
     #[error("the command was applied, but its reply is unreadable: {0}")]
     Reply(CodecError),
+}
+
+impl From<NotDone> for RequestError {
+    fn from(error: NotDone) -> Self {
+        match error {
+            NotDone::Refused(refusal) => Self::Refused(refusal),
+            _ => Self::Unknown,
+        }
+    }
 }
 
 pub(super) fn result(outcome: Outcome) -> Result<(Position, Bytes), RequestError> {

@@ -88,11 +88,13 @@
 //!
 //! - Writes and locks need a majority of the members (a quorum). In a minority partition, requests are refused, and
 //!   leases expire before the majority grants them again.
-//! - Every write has one of three outcomes: [`Outcome::Done`], [`Outcome::Refused`] (it had no effect) or
-//!   [`Outcome::Unknown`] (it may have taken effect, or still may). After `Unknown`, retry if the write is idempotent,
-//!   or read after [`Fleet::current`] on the same member, which settles it. [`Outcome::done`] converts to a `Result`.
-//!   Typed requests return the last two as a [`RequestError`].
-//! - Reads and watches show only committed data. They wait while the member has none.
+//! - A new fleet grants and stores nothing until all its members have joined once.
+//! - A write is done, [refused](RequestError::Refused) (it had no effect) or [unknown](RequestError::Unknown) (it may
+//!   have taken effect, or still may). After `Unknown`, retry if the write is idempotent, or read after
+//!   [`Fleet::current`] on the same member, which settles it. Writes of bytes have the error [`NotDone`].
+//! - Reads and watches show only committed data, but may lack the latest writes of other members, unless they follow
+//!   [`Fleet::current`]. A member without a replica waits for one; `get`, `entries` and `len` then [fail](ReadError).
+//! - Every call [cooperates](tokio::task::coop) with tokio, so no loop over them starves other tasks.
 //! - A lock cannot stop a write that is already in flight. Pass the fencing [`Token`] with every write to an external
 //!   system. That system must store the highest token it has seen and reject lower ones. [SV-13]
 //!
@@ -107,8 +109,8 @@
 //!
 //! These are **not cancel safe**:
 //!
-//! - Anything that returns an [`Outcome`] or a [`RequestError`], and `set_limits`, `change_secret` and
-//!   `go_on_without_majority`: the request may still take effect once, as after [`Outcome::Unknown`].
+//! - Writes, [`Fleet::request`], `change_secret` and `go_on_without_majority`: the request may still take effect once,
+//!   as after [`RequestError::Unknown`].
 //! - `add_member`, `remove_member` and `replace_member`: the change may be incomplete. Call the method again.
 //! - `state`, `replicated`, `replicated_slow` and `replicated_async`: the state may be registered without a handle.
 //!
@@ -156,6 +158,7 @@ mod trace;
 mod watcher;
 
 pub use api::backup::BackupError;
+pub use api::errors::{Done, ReadError};
 pub use api::events::{News, Subscription};
 pub use api::jobs::{Attempt, DeadLetter, JobQueue};
 pub use api::lock::{ExactlyOne, Lock, Turn, UntilLost};
@@ -172,7 +175,7 @@ pub use config::{Addresses, Config, ConfigError, PORT};
 #[cfg(feature = "sim")]
 #[doc(hidden)]
 pub use runtime::stepped::{Effect, Start, Stepped};
-pub use state::replicated::Replicated;
+pub use state::replicated::{Replicated, StateError};
 pub use state::task::AsyncState;
 pub use state::typed::{StateMachine, TypedState};
 pub use status::explanation::Why;
@@ -199,6 +202,7 @@ use config::ring_config::Plan;
 use harness_drive::node::StartError;
 use harness_drive::ring::RingError;
 use harness_drive::transport::Transport;
+use runtime::coop::cooperative;
 use runtime::engine::{Core, Handle, Startup};
 use runtime::event_loop::Engine;
 use runtime::{clock, ring};
@@ -208,6 +212,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -248,9 +253,18 @@ pub enum JoinError {
     /// A thread or socket could not be created.
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// The stored state cannot be read, or a state cannot be registered.
-    #[error("{0}")]
-    State(String),
+    /// The stored state cannot be read.
+    #[error("{}: {error}. Use the release that wrote it, or an empty directory", file.display())]
+    #[non_exhaustive]
+    Unreadable {
+        /// The state file.
+        file: PathBuf,
+        /// What is wrong with it.
+        error: services::ConfigError,
+    },
+    /// A state cannot be registered. `join` never returns this: it lets a function use `?` for both steps.
+    #[error(transparent)]
+    State(#[from] StateError),
 }
 
 /// Implements `Debug` as `Display`, because `main` prints a returned error with `Debug`.
@@ -265,12 +279,14 @@ macro_rules! debug_as_sentence {
 }
 
 debug_as_sentence!(JoinError, ConfigError, ChangeError, StoreError, BackupError, Why, CodecError, RequestError);
+debug_as_sentence!(ReadError, StateError);
 
 /// A handle to this process's membership in a fleet.
 ///
 /// It is cheap to clone, and can move between threads and runtimes. The member leaves when all clones and all handles
 /// derived from them are dropped. Use [`leave`](Fleet::leave) to wait for that.
 #[derive(Clone)]
+#[must_use = "the member leaves when its last handle is dropped"]
 pub struct Fleet {
     handle: Arc<Handle>,
     name: Arc<str>,
@@ -291,11 +307,14 @@ impl Fleet {
     /// # Errors
     /// The configuration is invalid, or the address or state directory cannot be used.
     pub async fn join(config: Config) -> Result<Fleet, JoinError> {
-        config.check()?;
+        cooperative(async { config.check() }).await?;
         let home = if config.read_only { None } else { Some(InitialAddresses::find(&config).await?) };
         let name = Arc::from(config.name.as_str());
         // Reading files and opening sockets may block.
-        let start = move || home.map_or_else(|| watcher::open(&config), |home| open(&config, home));
+        let start = move || {
+            let config = config.with_own_namespace();
+            home.map_or_else(|| watcher::open(&config), |home| open(&config, home))
+        };
         let handle = harness_drive::threads::blocking("fleet-start", start).await??;
         Ok(Fleet { handle: Arc::new(handle), name })
     }
@@ -352,7 +371,7 @@ impl Fleet {
     }
 
     async fn call<T: Send + 'static>(&self, f: impl FnOnce(&mut Core) -> T + Send + 'static) -> Option<T> {
-        self.handle.call(f).await
+        cooperative(self.handle.call(f)).await
     }
 
     /// Releases all locks, notifies the other members and leaves. Stop all work under those locks first.
@@ -452,7 +471,7 @@ fn services_config(config: &Config) -> services::Config {
     // Validated to be at most 0.25. Round up, because underestimating drift could let leases overlap.
     settings.timing.drift_ppm = (config.drift * 1e6).ceil() as u32;
     (settings.patience, settings.check_interval) = (config.request_timeout, Some(CHECK_INTERVAL));
-    (settings.state_version, settings.existing) = (config.state_version, config.existing);
+    settings.state_version = config.state_version;
     settings
 }
 
@@ -467,10 +486,8 @@ fn recover(
     let mut settings = services_config(config);
     (settings.durable, settings.short_way) = (durable, true);
     settings.recovery = if durable { Recovery::Remember } else { Recovery::Present };
-    let mut services = Services::new(settings, identity, now).map_err(|error| {
-        let file = config.state_file(store::STATE);
-        JoinError::State(format!("{}: {error}. Use the release that wrote it, or an empty directory", file.display()))
-    })?;
+    let mut services = Services::new(settings, identity, now)
+        .map_err(|error| JoinError::Unreadable { file: config.state_file(store::STATE), error })?;
     let roster = Roster::new(config, plan.addresses.clone(), &services)?;
     services.watch(Roster::prefix(), None);
     if let Ok(remembered) = roster.plan() {

@@ -2,7 +2,8 @@
 //!
 //! `#[track_caller]` has no effect on an `async fn`, so the methods that are traced return `impl Future` instead.
 
-use crate::{Outcome, Request, RequestError};
+use crate::runtime::coop::{Cooperative, cooperative};
+use crate::{NotDone, Outcome, Request, RequestError};
 use std::cell::RefCell;
 use std::fmt::{self, Write};
 use std::panic::Location;
@@ -65,6 +66,12 @@ impl Trace {
         TRACE.set(Some(Trace { digest: with_digest.then_some(0), ..Trace::default() }));
         (run(), TRACE.take().unwrap_or_default())
     }
+
+    /// Runs programs for one instant of virtual time. A loop over calls that are always ready then lets time pass.
+    #[cfg(feature = "sim")]
+    pub fn in_virtual_time<T>(run: impl FnOnce() -> T) -> T {
+        crate::runtime::coop::in_virtual_time(run)
+    }
 }
 
 fn note(change: impl FnOnce(&mut Trace)) {
@@ -93,7 +100,7 @@ pub(super) fn request(request: &Request) {
 pin_project_lite::pin_project! {
     pub(super) struct Traced<F, T> {
         #[pin]
-        future: F,
+        future: Cooperative<F>,
         site: CallSite,
         result: fn(&T) -> &'static str,
         has_begun: bool,
@@ -132,7 +139,7 @@ pub(super) fn call<F: Future<Output = T>, T>(
     future: F,
 ) -> Traced<F, T> {
     let site = CallSite { location: Location::caller(), name, results, is_write: false, is_enclosing: false };
-    Traced { future, site, result, has_begun: false }
+    Traced { future: cooperative(future), site, result, has_begun: false }
 }
 
 /// The result of a call after its member has left.
@@ -172,6 +179,16 @@ impl WriteResult for Outcome {
             Outcome::Done { .. } => "done",
             Outcome::Refused(_) => "refused",
             _ => "unknown",
+        }
+    }
+}
+
+impl<T> WriteResult for Result<T, NotDone> {
+    fn name(&self) -> &'static str {
+        match self {
+            Ok(_) => "done",
+            Err(NotDone::Refused(_)) => "refused",
+            Err(_) => "unknown",
         }
     }
 }

@@ -68,7 +68,7 @@ async fn finish(members: &[Fleet], jobs: &[Vec<u8>]) {
 async fn assert_len(members: &[Fleet], len: usize) {
     for fleet in members {
         fleet.current().await.unwrap();
-        assert_eq!(queue(fleet).len().await, len);
+        assert_eq!(queue(fleet).len().await.unwrap(), len);
     }
 }
 
@@ -155,7 +155,7 @@ async fn migrates_from_backup(release: &str) {
             assert_eq!(attempt.job(), Ok(job));
             attempt.done().await.unwrap();
         }
-        assert!(mail.is_empty().await);
+        assert!(mail.is_empty().await.unwrap());
         finish(&members, &recorded()).await;
         assert_len(&members, 0).await;
         leave(members).await;

@@ -72,7 +72,7 @@ fn written() -> impl Iterator<Item = String> {
 
 async fn assert_complete(members: &[(Fleet, Replicated<Words>)]) {
     for (fleet, words) in members {
-        let entries = fleet.map("map").current().await.unwrap().entries("").await;
+        let entries = fleet.map("map").current().await.unwrap().entries("").await.unwrap();
         let entries: Vec<_> = entries.into_iter().map(|(key, entry)| (key, entry.value)).collect();
         let expected = written().map(|word| (Bytes::from(word.clone()), Bytes::from(word.repeat(4))));
         assert_eq!(entries, expected.collect::<Vec<_>>());

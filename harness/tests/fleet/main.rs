@@ -13,7 +13,7 @@ mod storage;
 
 use agents::native::{Agent, Context, Progress};
 use agents::standard::ExitStatus;
-use harness::fleet::{self, Bytes, Config, Fleet, Outcome, Placement, Refusal, Snapshot, State, Token};
+use harness::fleet::{self, Bytes, Config, Fleet, NotDone, Placement, Position, Refusal, Snapshot, State, Token};
 use libtest_mimic::{Arguments, Trial};
 use starved::{Answer, deadline, missed, unless_starved};
 use std::io::{BufRead, BufReader};
@@ -64,12 +64,12 @@ fn main() -> ExitCode {
         storage::a_damaged_or_old_directory_makes_no_majority_and_is_repaired,
         resizing::a_fleet_grows_and_moves_to_other_members,
         resizing::two_members_that_are_removed_together_lose_their_votes,
-        storage::empty_members_of_an_existing_fleet_wait_for_their_volumes,
+        storage::empty_members_wait_for_their_volumes,
         storage::a_foreign_directory_is_refused_untouched,
         storage::a_fleet_with_a_damaged_majority_stops_and_is_restored_from_a_backup,
         readers::readers_that_lag_are_told_so_and_get_the_latest_values,
         readers::a_cancelled_wait_for_a_message_counts_no_attempt,
-        two_of_three_begin_although_the_third_is_not_there_yet,
+        two_of_three_begin_when_the_third_has_joined,
         a_minority_refuses_writes,
         a_list_changes_from_process_to_process,
         members_come_and_go_while_it_runs,
@@ -134,6 +134,13 @@ async fn joined(members: &[(String, String); 3], also: impl Fn(Config) -> Config
     fleets
 }
 
+/// Starts a fleet with the help of its third member, which then leaves.
+async fn bootstrap(one: &Fleet, two: &Fleet, three: Fleet) {
+    together(&[one, two, &three]).await;
+    three.leave().await;
+    together(&[one, two]).await;
+}
+
 async fn together(fleets: &[&Fleet]) {
     for fleet in fleets {
         until("all are ready", async || fleet.view().members.len() == fleets.len() && fleet.health().await.ready).await;
@@ -150,12 +157,12 @@ async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
     timeout(TIMEOUT, waits).await.unwrap_or_else(|_| panic!("{what}"));
 }
 
-async fn try_put(fleet: &Fleet, value: &str) -> Outcome {
+async fn try_put(fleet: &Fleet, value: &str) -> Result<Position, NotDone> {
     timeout(TIMEOUT, fleet.map("test").put("key", value.to_owned())).await.expect("an outcome")
 }
 
 async fn put(fleet: &Fleet, value: &str) {
-    try_put(fleet, value).await.in_time().done().unwrap();
+    try_put(fleet, value).await.in_time().unwrap();
 }
 
 fn one_leader_at_a_time_hands_over_when_it_resigns() {
@@ -221,16 +228,16 @@ async fn a_map_is_the_same_everywhere() {
     // A late member gets a snapshot, and sees only the latest value.
     let mut changes = three.current().await.unwrap().watch("t").await;
     let done = timeout(TIMEOUT, one.put("tea", "3")).await.expect("an outcome");
-    std::assert_matches!(done, Outcome::Done { .. });
-    let read = two.current().await.unwrap().get("tea").await.expect("written before");
+    std::assert_matches!(done, Ok(_));
+    let read = two.current().await.unwrap().get("tea").await.unwrap().expect("written before");
     assert_eq!(read.value, "3");
-    std::assert_matches!(two.replace("tea", read.version, "4").await, Outcome::Done { .. });
+    std::assert_matches!(two.replace("tea", read.version, "4").await, Ok(_));
     let late = one.replace("tea", read.version, "5").await;
-    assert_eq!(late, Outcome::Refused(Refusal::Changed { key: "tea".into() }));
-    assert!(late.done().unwrap_err().to_string().contains("the entry tea "));
+    assert_eq!(late, Err(NotDone::Refused(Refusal::Changed { key: "tea".into() })));
+    assert!(late.unwrap_err().to_string().contains("the entry tea "));
     assert_eq!(changes.next().await.unwrap().entry.unwrap().value, "3");
     assert_eq!(changes.next().await.unwrap().entry.unwrap().value, "4");
-    let other = fleets[0].map("price").get("s\0tea").await;
+    let other = fleets[0].map("price").get("s\0tea").await.unwrap();
     assert_eq!(other, None, "maps have nothing in common");
 }
 
@@ -239,7 +246,7 @@ async fn a_minority_refuses_writes() {
     let members = members(port());
     let fleet = Fleet::join(Config::new("n1").in_memory().members(members)).await.unwrap();
     let outcome = timeout(TIMEOUT, fleet.map("a").put("b", "c")).await.expect("an outcome");
-    std::assert_matches!(outcome, Outcome::Refused(_));
+    std::assert_matches!(outcome, Err(NotDone::Refused(_)));
     let mut candidate = fleet.exactly_one("a");
     assert!(timeout(Duration::from_secs(2), candidate.turn()).await.is_err());
 }
@@ -259,11 +266,11 @@ async fn committed_writes_survive_a_full_restart() {
             while map.current().await.is_err() {
                 tokio::time::sleep(Duration::from_millis(50)).await;
             }
-            map.get("round").await
+            map.get("round").await.unwrap()
         });
         let known = known.await.expect("a majority");
         assert_eq!(known.map(|entry| entry.value), (round > 0).then(|| "0".into()));
-        std::assert_matches!(map.put("round", round.to_string()).await, Outcome::Done { .. });
+        std::assert_matches!(map.put("round", round.to_string()).await, Ok(_));
         for fleet in fleets {
             fleet.leave().await;
         }
@@ -300,7 +307,7 @@ fn members_come_and_go_while_it_runs() {
                 .unwrap();
         until("the new member votes", async || two.look(|services| services.voters().len()).await == Some(4)).await;
         four.current().await.in_time().unwrap();
-        assert_eq!(four.map("test").get("key").await.unwrap().value, "1");
+        assert_eq!(four.map("test").get("key").await.unwrap().unwrap().value, "1");
 
         // Replace a lost member.
         three.leave().await;
@@ -361,10 +368,10 @@ async fn quorum_can_be_forced_after_losing_a_majority() {
     two.leave().await;
     three.leave().await;
     until("it is alone", async || !one.view().can_act).await;
-    assert!(try_put(&one, "refused").await.done().is_err());
+    assert!(try_put(&one, "refused").await.is_err());
     one.go_on_without_majority().await;
     until("it goes on", async || one.view().can_act).await;
-    assert_eq!(one.map("test").get("key").await.unwrap().value, "kept");
+    assert_eq!(one.map("test").get("key").await.unwrap().unwrap().value, "kept");
     put(&one, "more").await;
 }
 
@@ -387,6 +394,7 @@ fn a_wrong_member_list_is_reconciled_without_losing_a_lease() {
         };
         let one = join("n1", members.to_vec()).await.unwrap();
         let two = join("n2", members.to_vec()).await.unwrap();
+        bootstrap(&one, &two, join("n3", members.to_vec()).await.unwrap()).await;
         let kept = keep_leading(&one).await;
 
         let [n1, n2, n3] = members;
@@ -415,7 +423,8 @@ fn an_unlisted_process_is_rejected_and_both_sides_report_it() {
         let join = |name: &str, members: &[(String, String)]| {
             Fleet::join(Config::new(name).in_memory().members(members.to_vec()).suspect_after(LONG))
         };
-        let (one, _two) = (join("n1", &members).await.unwrap(), join("n2", &members).await.unwrap());
+        let (one, two) = (join("n1", &members).await.unwrap(), join("n2", &members).await.unwrap());
+        bootstrap(&one, &two, join("n3", &members).await.unwrap()).await;
         let kept = keep_leading(&one).await;
         let mut other = members.clone();
         other[2].0 = "x3".to_owned();
@@ -475,22 +484,18 @@ fn a_list_changes_from_process_to_process() {
 }
 
 #[tokio::main(flavor = "current_thread")]
-async fn two_of_three_begin_although_the_third_is_not_there_yet() {
+async fn two_of_three_begin_when_the_third_has_joined() {
     let (members, folder) = (members(port()), tempfile::tempdir().unwrap());
     let start = |n: usize| {
         let config = Config::new(&members[n].0).members(members.clone()).state_dir(folder.path().join(&members[n].0));
         Fleet::join(config.suspect_after(LONG))
     };
-    let (one, _two) = (start(0).await.unwrap(), start(1).await.unwrap());
+    let (one, two) = (start(0).await.unwrap(), start(1).await.unwrap());
     let mut candidate = one.exactly_one("billing");
-    timeout(TIMEOUT, candidate.turn()).await.expect("a turn").expect("a member");
-    assert!(one.view().awaited == ["n3"] && one.view().to_string().contains("go_on_without_majority"));
-    // Events do not wait for the third, as the first change does for ten seconds.
-    timeout(Duration::from_secs(9), one.publish("news", "early")).await.expect("at once").done().unwrap();
-    let refused = timeout(TIMEOUT, one.map("test").put("key", "early")).await.expect("an outcome");
-    assert_eq!(refused, Outcome::Refused(Refusal::Unfounded));
-    let _three = start(2).await.unwrap();
-    until("nobody is awaited", async || one.view().can_act && one.view().awaited.is_empty()).await;
+    until("it names the third", async || one.view().to_string().contains("n3 may be running the fleet")).await;
+    assert!(!one.view().can_act);
+    bootstrap(&one, &two, start(2).await.unwrap()).await;
+    assert!(timeout(TIMEOUT, candidate.turn()).await.expect("a turn").is_some());
     put(&one, "kept").await;
 }
 
@@ -525,7 +530,7 @@ fn a_slow_state_costs_no_membership_and_no_lease() {
         let mut views = fleets[0].views();
         views.next().await;
         let done = timeout(TIMEOUT, states[1].command("x")).await.unwrap().in_time();
-        std::assert_matches!(&done, Outcome::Done { reply, .. } if reply == "x");
+        assert_eq!(done.unwrap(), "x");
         let news = timeout(Duration::from_millis(100), views.next()).await;
         deadline(news.is_err(), &format!("a member has timed out: {news:?}"));
         deadline(!kept.is_finished(), "the lease was lost");

@@ -33,7 +33,7 @@ pub(super) async fn a_minority_reports_missing_members_and_wrong_secrets() {
     log.says("n3 has another key or secret").await;
     log.says("here: n1; they cannot act").await;
     assert_eq!(one.view().missing, ["n2", "n3"]);
-    assert_eq!(one.map("a").put("b", "c").await, Outcome::Refused(Refusal::NoMajority));
+    assert_eq!(one.map("a").put("b", "c").await, Err(NotDone::Refused(Refusal::NoMajority)));
     log.says("a request is refused: here: n1; they cannot act").await;
     let (health, overdue) = (one.health().await, one.lock("a").await.err().unwrap());
     assert!(health.live && !health.ready && matches!(overdue, Refusal::Overdue { .. }));
@@ -86,15 +86,18 @@ pub(super) fn a_waiting_member_names_the_holder() {
 pub(super) async fn refusals_name_their_limits() {
     let fleet = Fleet::join(Config::new("n1").in_memory().members(members(port()).into_iter().take(1))).await.unwrap();
     together(&[&fleet]).await;
-    let (map, told) = (fleet.map("a"), |outcome: Outcome| outcome.done().unwrap_err().to_string());
-    let send = |message: Vec<u8>| fleet.request(harness::fleet::Request::send("q", message));
-    assert_eq!(told(map.put("b", vec![0; 10_000_000]).await), "10 MB is more than the 1 MiB that one entry may have");
+    let (map, told) = (fleet.map("a"), |result: Result<(), NotDone>| result.unwrap_err().to_string());
+    let send = async |it: Vec<u8>| fleet.request(harness::fleet::Request::send("q", it)).await.done().map(drop);
+    assert_eq!(
+        told(map.put("b", vec![0; 10_000_000]).await.map(drop)),
+        "10 MB is more than the 1 MiB that one entry may have"
+    );
     assert_eq!(told(send(vec![0; 20 << 20]).await), "20 MiB is more than the 1 MiB that one message may have");
     let mut limits = Limits::default();
     (limits.entries, limits.waiting) = (1, 1);
-    fleet.set_limits(limits).await.done().unwrap();
+    fleet.set_limits(limits).await.unwrap();
     assert_eq!(fleet.limits().await, Some(limits));
-    send("1".into()).await.done().unwrap();
+    send("1".into()).await.unwrap();
     assert_eq!(told(send("2".into()).await), "2 messages are more than the 1 that one queue may have");
     let _held = fleet.lock("a").await.unwrap();
     assert_eq!(
@@ -150,13 +153,14 @@ pub(super) fn a_slow_state_delays_nothing_else() {
         let (members, count) = (members(port()), Count::default());
         let join = |name: &str| Fleet::join(Config::new(name).in_memory().members(members.clone()).suspect_after(LONG));
         let (one, two) = (join("n1").await.unwrap(), join("n2").await.unwrap());
+        bootstrap(&one, &two, join("n3").await.unwrap()).await;
         let slow = one.replicated_slow("count", count.clone()).await.unwrap();
         let awaiting = two.replicated_async("count", count.clone()).await.unwrap();
         assert!(one.replicated_slow("count", Count::default()).await.is_err());
         for n in 1..=100 {
-            assert_eq!([&slow, &awaiting][n % 2].command(vec![1]).await.in_time().done().unwrap(), n.to_string());
+            assert_eq!([&slow, &awaiting][n % 2].command(vec![1]).await.in_time().unwrap(), n.to_string());
         }
-        assert_eq!(slow.command("").await.in_time(), Outcome::Refused(Refusal::State { answer: "empty".into() }));
+        assert_eq!(slow.command("").await.in_time(), Err(NotDone::Refused(Refusal::State { answer: "empty".into() })));
         assert_eq!(one.look(|services| services.usage().states).await.unwrap(), [("count".to_owned(), 8)]);
 
         let (closed, stuck) = (count.1.lock().await, slow.clone());
@@ -165,14 +169,14 @@ pub(super) fn a_slow_state_delays_nothing_else() {
         let three = join("n3").await.unwrap();
         let quick = three.replicated("count", Count::default()).await.unwrap();
         until("it has the state", async || quick.read(|count| count.0).await == Some(101)).await;
-        assert_eq!(quick.command(vec![1]).await.in_time().done().unwrap(), "102");
+        assert_eq!(quick.command(vec![1]).await.in_time().unwrap(), "102");
         put(&one, "free").await;
         deadline(one.lock("free").await.unwrap().confirm().await, "the lock was lost");
         if stuck.is_finished() {
             panic!("answered before it was applied: {:?}", stuck.await.unwrap().in_time());
         }
         drop(closed);
-        assert_eq!(stuck.await.unwrap().in_time().done().unwrap(), "101");
+        assert_eq!(stuck.await.unwrap().in_time().unwrap(), "101");
         assert_eq!(slow.read_current(|count| count.0).await.in_time(), Ok(102));
 
         two.leave().await;
@@ -204,19 +208,21 @@ impl Names {
 pub(super) fn names_are_waited_for_and_followed() {
     unless_starved(async || {
         let (names, port, log) = (Names::default(), port() + 1, Log::default());
-        let join = |name: &str| Fleet::join(log.of(names.config(name, port).stateful_set("set", 3)));
+        let join = |name: &str| Fleet::join(log.of(names.config(name, port).stateful_set("set", 3).namespace("test")));
         let early = tokio::spawn(join("pod-0"));
         log.says("'pod-0.set', does not resolve: unknown; retrying").await;
         names.set("pod-0.set", &[1]);
         names.set("pod-1.set", &[2]);
         let (zero, one) = (early.await.unwrap().unwrap(), join("pod-1").await.unwrap());
-        let kept = keep_leading(&zero).await;
-        std::assert_matches!(&zero.view().troubles[..], [Trouble::Unresolved { member, .. }] if member == "pod-2");
+        let is_unresolved = |it: &Trouble| matches!(it, Trouble::Unresolved { member, .. } if member == "pod-2");
+        until("two meet", async || zero.view().members.len() == 2 && zero.view().troubles.iter().any(is_unresolved))
+            .await;
         assert_eq!(zero.view().missing, ["pod-2"], "it keeps its vote");
 
         names.set("pod-2.set", &[3]);
         let two = join("pod-2").await.unwrap();
         together(&[&zero, &one, &two]).await;
+        let kept = keep_leading(&zero).await;
         // Each comes back elsewhere, the second at the former address of the first.
         two.leave().await;
         names.set("pod-2.set", &[4]);
@@ -253,7 +259,7 @@ pub(super) fn three_voters_serve_a_hundred_watchers() {
         let [one, two, three] = joined(&members, |config| config.watchers(60)).await;
         let config =
             |name: &str| Config::new(name).members(members.clone()).secret(SECRET).suspect_after(LONG).read_only();
-        one.replicated("count", Count::default()).await.unwrap().command(vec![7]).await.in_time().done().unwrap();
+        one.replicated("count", Count::default()).await.unwrap().command(vec![7]).await.in_time().unwrap();
         let mut watchers = Vec::new();
         for n in 0..100 {
             watchers.push(Fleet::join(config(&format!("w{n}"))).await.unwrap());
@@ -262,21 +268,21 @@ pub(super) fn three_voters_serve_a_hundred_watchers() {
             put(&one, value).await;
             for watcher in &watchers {
                 until("it is fed", async || watcher.current().await.is_ok()).await;
-                assert_eq!(watcher.map("test").get("key").await.unwrap().value, value);
+                assert_eq!(watcher.map("test").get("key").await.unwrap().unwrap().value, value);
             }
         };
         all_read("1").await;
         let watcher = &watchers[0];
         let (mut changes, mut news) = (watcher.map("test").watch("").await, watcher.subscribe("").await);
         three.leave().await;
-        one.publish("topic", "hello").await.in_time().done().unwrap();
+        one.publish("topic", "hello").await.in_time().unwrap();
         all_read("2").await;
         for value in ["1", "2"] {
             assert_eq!(changes.next().await.unwrap().entry.unwrap().value, value);
         }
         std::assert_matches!(news.next().await, Some(News::Event { from, .. }) if from == "n1");
         assert_eq!(watcher.replicated("count", Count::default()).await.unwrap().read(|count| count.0).await, Some(7));
-        assert_eq!(watcher.map("test").put("key", "3").await, Outcome::Refused(Refusal::ReadOnly));
+        assert_eq!(watcher.map("test").put("key", "3").await, Err(NotDone::Refused(Refusal::ReadOnly)));
         assert_eq!(watcher.lock("a").await.err(), Some(Refusal::ReadOnly));
         assert_eq!(watcher.view().to_string(), "here: n1, n2; they can act; missing: n3");
 
@@ -288,10 +294,10 @@ pub(super) fn three_voters_serve_a_hundred_watchers() {
         .await;
         // A state of several portions.
         for key in ["a", "b"] {
-            one.map("large").put(key, vec![1; 300_000]).await.in_time().done().unwrap();
+            one.map("large").put(key, vec![1; 300_000]).await.in_time().unwrap();
         }
         stranger.change_secret(SECRET).await.unwrap();
-        until("it has all", async || stranger.map("large").entries("").await.len() == 2).await;
+        until("it has all", async || stranger.map("large").entries("").await.is_ok_and(|all| all.len() == 2)).await;
         two.leave().await;
         until("nobody can feed it", async || !watchers[0].health().await.ready).await;
         assert!(watchers[0].current().await.is_err());

@@ -12,17 +12,17 @@ async fn alone() -> Fleet {
 pub(super) async fn readers_that_lag_are_told_so_and_get_the_latest_values() {
     let (fleet, large) = (alone().await, Bytes::from(vec![0; 1_000_000]));
     let map = fleet.map("map");
-    map.put("deleted", "").await.done().unwrap();
+    map.put("deleted", "").await.unwrap();
     let (mut events, mut changes) = (fleet.subscribe("").await, map.watch("").await);
     for _ in 0..20 {
-        fleet.publish("large", large.clone()).await.done().unwrap();
-        map.put("large", large.clone()).await.done().unwrap();
+        fleet.publish("large", large.clone()).await.unwrap();
+        map.put("large", large.clone()).await.unwrap();
     }
-    map.put("brief", "").await.done().unwrap();
+    map.put("brief", "").await.unwrap();
     for key in ["brief", "deleted"] {
-        map.delete(key).await.done().unwrap();
+        map.delete(key).await.unwrap();
     }
-    map.put("large", "last").await.done().unwrap();
+    map.put("large", "last").await.unwrap();
     // The answer to a write may arrive before the watcher has its change.
     fleet.current().await.unwrap();
     assert_eq!(changes.next().await.unwrap().key, "deleted");
@@ -33,7 +33,7 @@ pub(super) async fn readers_that_lag_are_told_so_and_get_the_latest_values() {
     assert!(
         deleted.lagged && deleted.key == "deleted" && deleted.entry.is_none() && last.entry.unwrap().value == "last"
     );
-    fleet.publish("small", "").await.done().unwrap();
+    fleet.publish("small", "").await.unwrap();
     std::assert_matches!(events.next().await, Some(News::Gap { .. }));
     std::assert_matches!(events.next().await, Some(News::Event { topic, .. }) if topic == "small");
 }

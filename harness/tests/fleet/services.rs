@@ -60,7 +60,7 @@ async fn jobs(fleets: &[Fleet; 3]) {
     let attempt = new.next().await.unwrap();
     assert_eq!((attempt.job(), attempt.number(), attempt.id()), (Ok("alice".into()), 1, letter.id()));
     attempt.done().await.unwrap();
-    assert!(new.is_empty().await);
+    assert!(new.is_empty().await.unwrap());
 }
 
 async fn shards(fleets: [Fleet; 3]) {

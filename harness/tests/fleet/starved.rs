@@ -2,7 +2,7 @@
 //!
 //! Only a [`MissedDeadline`] is retried. A failed assertion, or any other panic, is final.
 
-use harness::fleet::{ChangeError, Outcome, Refusal};
+use harness::fleet::{ChangeError, NotDone, Refusal};
 use std::cell::Cell;
 use std::fmt::Debug;
 use std::panic::{self, AssertUnwindSafe, Location};
@@ -55,7 +55,7 @@ impl Answer for Refusal {
     }
 }
 
-impl Answer for Outcome {
+impl Answer for NotDone {
     fn is_timeout(&self) -> bool {
         matches!(self, Self::Unknown) || matches!(self, Self::Refused(refusal) if refusal.is_timeout())
     }

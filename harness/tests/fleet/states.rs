@@ -63,7 +63,7 @@ pub(super) async fn a_member_whose_state_panics_or_diverges_reports_it_and_loses
         let all = three().await;
         let counts = register_all(&all, [Release::Accepts, Release::Accepts, odd]).await;
         let held = all[2].lock("one").await.unwrap();
-        counts[0].command("new").await.done().unwrap();
+        counts[0].command("new").await.unwrap();
         let next = all[0].lock_within("one", TIMEOUT).await.unwrap();
         assert!(!held.is_mine() && next.token() > held.token());
         let health = all[2].health().await;
@@ -82,14 +82,14 @@ pub(super) async fn a_deploy_can_be_rolled_back_until_its_first_new_command() {
     let mut all = site.start().await;
     let mut counts = register_all(&all, [Release::Refuses; 3]).await;
     for (i, version) in [(0, 1), (1, 1), (1, 0), (1, 1), (2, 1)] {
-        assert!(matches!(counts[0].command_since(1, "new").await, Outcome::Refused(Refusal::Version { .. })));
-        counts[0].command("old").await.done().unwrap();
+        assert!(matches!(counts[0].command_since(1, "new").await, Err(NotDone::Refused(Refusal::Version { .. }))));
+        counts[0].command("old").await.unwrap();
         all[i].clone().leave().await;
         all[i] = Fleet::join(site.config(i + 1).state_version(version)).await.unwrap();
         counts[i] = register(&all[i], if version == 1 { Release::Accepts } else { Release::Refuses }).await;
         together(&all.each_ref()).await;
     }
-    counts[2].command_since(1, "new").await.done().unwrap();
+    counts[2].command_since(1, "new").await.unwrap();
     assert_eq!(counts[1].read_current(|count| count.0).await, Ok(6));
     all[1].clone().leave().await;
     let refused = site.join(2).await.replicated("count", Count(0, Release::Refuses)).await.unwrap_err();
@@ -101,8 +101,8 @@ pub(super) async fn a_corrected_program_recovers_from_a_command_that_panics_ever
     let site = Site::new();
     let all = site.start().await;
     let counts = register_all(&all, [Release::Panics; 3]).await;
-    counts[1].command("old").await.done().unwrap();
-    assert_eq!(counts[1].command("new").await, Outcome::Unknown);
+    counts[1].command("old").await.unwrap();
+    assert_eq!(counts[1].command("new").await, Err(NotDone::Unknown));
     for fleet in &all {
         until("it asks for a restart", async || !fleet.health().await.live).await;
     }
@@ -117,7 +117,7 @@ pub(super) async fn a_corrected_program_recovers_from_a_command_that_panics_ever
 pub(super) async fn a_new_member_reads_nothing_before_it_has_the_state() {
     let members = members(port());
     let [n1, _n2, n3] = joined(&members, |config| config).await;
-    register(&n1, Release::Accepts).await.command("old").await.done().unwrap();
+    register(&n1, Release::Accepts).await.command("old").await.unwrap();
     n3.leave().await;
     let n3 =
         Fleet::join(Config::new("n3").in_memory().members(members).secret(SECRET).suspect_after(LONG)).await.unwrap();
@@ -131,7 +131,7 @@ pub(super) fn senders_wait_for_a_member_that_falls_behind() {
         let mut backlog = 0;
         // Four times as fast as it applies them.
         for sent in 0..300u64 {
-            quick.command("old").await.in_time().done().unwrap();
+            quick.command("old").await.in_time().unwrap();
             backlog = backlog.max(sent.saturating_sub(SLOW_COUNT.load(Ordering::Relaxed)));
             tokio::time::sleep(Duration::from_millis(12)).await;
         }

@@ -43,7 +43,7 @@ pub(super) async fn leave(all: impl IntoIterator<Item = Fleet>) {
 }
 
 async fn value(fleet: &Fleet) -> Option<Bytes> {
-    fleet.map("test").get("key").await.map(|entry| entry.value)
+    fleet.map("test").get("key").await.unwrap().map(|entry| entry.value)
 }
 
 fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
@@ -167,14 +167,14 @@ pub(super) async fn a_fleet_with_a_damaged_majority_stops_and_is_restored_from_a
 }
 
 #[tokio::main(flavor = "current_thread")]
-pub(super) async fn empty_members_of_an_existing_fleet_wait_for_their_volumes() {
+pub(super) async fn empty_members_wait_for_their_volumes() {
     let site = Site::new();
     let [n1, n2, n3] = site.start().await;
     n3.leave().await;
     put(&n1, "paid").await;
     leave([n1, n2]).await;
 
-    let unmounted = async |n| Fleet::join(site.config(n).state_dir(site.dir(10 + n)).existing_fleet()).await.unwrap();
+    let unmounted = async |n| Fleet::join(site.config(n).state_dir(site.dir(10 + n))).await.unwrap();
     let (n1, n2) = (unmounted(1).await, unmounted(2).await);
     until("they meet", async || n1.view().members.len() == 2).await;
     std::assert_matches!(n1.view().standing, Primary::NoMemory { remember: 0, .. }, "{}", n1.view());

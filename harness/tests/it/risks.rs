@@ -37,9 +37,8 @@ const NOT_SETTINGS: &[&str] = &[
     "Restoring a backup",
     "`allow-duplicate=true`",
     "`set_boot_id`",
-    "without `state_dir`",
+    "`Config::in_memory()`",
     "`go_on_without_majority`",
-    "`Config::existing_fleet()`",
 ];
 
 #[test]

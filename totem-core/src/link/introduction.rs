@@ -20,6 +20,11 @@ pub struct Introduction {
     pub is_provisional: bool,
     /// Whether it asks members that do not list it to admit it.
     pub is_joining: bool,
+    /// Where it runs, such as its Kubernetes namespace; empty if that is unknown. Processes of different namespaces
+    /// have no link.
+    pub namespace: String,
+    /// The identity of the cluster that its state belongs to; empty if there is none.
+    pub cluster: String,
 }
 
 /// The processes that a member has heard, listed or not.

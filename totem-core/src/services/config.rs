@@ -1,5 +1,6 @@
 //! The configuration of the services, and the identity of a member.
 
+use super::BootstrapRule;
 use super::codec::wire;
 use crate::config::Timers;
 use crate::groups::GroupName;
@@ -53,6 +54,9 @@ pub struct Config {
     pub state_version: u32,
     /// The cluster exists already, so this member never bootstraps one with other members that have no state.
     pub existing: bool,
+    /// Which members must be present to start a cluster in which none has a state. [`found`](super::Services::found)
+    /// overrides it.
+    pub bootstrap: BootstrapRule,
 }
 
 impl Config {
@@ -64,7 +68,7 @@ impl Config {
             group: GroupName::new("metronome.services").expect("the name is short"),
             timing: Timing::brief(&Timers::with(&[], voters.len())),
             voters,
-            recovery: Recovery::Present,
+            recovery: Recovery::Remember,
             durable: false,
             patience: Duration::from_secs(30),
             limits: Limits::default(),
@@ -77,6 +81,7 @@ impl Config {
             check_interval: None,
             state_version: 0,
             existing: false,
+            bootstrap: BootstrapRule::AllVoters,
         }
     }
 
@@ -171,16 +176,16 @@ impl Timing {
 
 wire!(struct Timing { length, drift_ppm, grain, waiting });
 
-/// What happens when a majority of the voters is present, but no majority has state. [SV-10.6]
+/// What happens when a majority of the voters is present, but no majority has state. If no member has one, the
+/// [`BootstrapRule`] applies first. [SV-10.6]
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Recovery {
     /// Continue from the best state present, losing what only the absent voters had. Suits caches, locks and ephemeral
     /// data. Locks stay safe: none is granted until all former leases have expired.
     Present,
-    /// Wait for a majority with state, for all voters, or for [`Services::found`](super::Services::found). Suits
-    /// everything else. If no member has state, as at the first start, locks and events work as soon as a majority is
-    /// present.
+    /// Wait for a majority with state, for all voters, or for [`Services::found`](super::Services::found). This is the
+    /// default.
     Remember,
 }
 

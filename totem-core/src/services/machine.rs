@@ -374,8 +374,8 @@ impl Services {
 
     /// Forces a bootstrap after a majority is permanently lost: the members of this view become the only voters, and
     /// continue from the best remaining state. **First make sure that the others are off**, or there will be two
-    /// clusters. Does nothing if a majority has state. If a majority is present and no member has state, it only ends
-    /// the wait for [`View::awaited`](super::View::awaited).
+    /// clusters. Does nothing if a majority has state. If no member has state, it ends the
+    /// [wait for the absent voters](Self::awaited_for_bootstrap).
     #[doc(alias = "bootstrap")]
     pub fn found(&mut self, now: Duration) {
         self.enter(now);

@@ -148,8 +148,8 @@ pub struct View {
     pub went: Vec<NodeId>,
     /// Whether anything can change here.
     pub standing: Primary,
-    /// The voters that the bootstrap waits for; usually none. A majority is present without state, but these may have
-    /// some. Locks and events work, and everything else is refused with [`Refusal::Unfounded`](super::Refusal).
+    /// The voters that a bootstrap by [a majority](super::BootstrapRule::Majority) waits for, since they may have a
+    /// state. Locks and events work, and everything else is refused with [`Refusal::Unfounded`](super::Refusal).
     /// [SV-10.6]
     ///
     /// With [`Primary::NoMemory`], the nodes whose votes the voters without state may have changed. [SV-19]

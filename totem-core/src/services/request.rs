@@ -419,6 +419,7 @@ impl Batch {
 /// How a request ended. [SV-1.3]
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
+#[must_use = "the request may have been refused"]
 pub enum Outcome {
     /// The request took effect, and stays in every later state of the cluster. For a lock or a receiver: it is in the
     /// queue at least.
@@ -435,7 +436,7 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// Converts the outcome to a `Result`: `map.put("tea", "3").await.done()?`.
+    /// Converts the outcome to a `Result` with the reply.
     ///
     /// # Errors
     /// The request was refused, or its outcome is unknown. Check which before retrying.

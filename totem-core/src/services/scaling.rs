@@ -1,7 +1,7 @@
 //! What a driver needs to add and remove voters by itself. [SV-17.8]
 
 use super::Services;
-use super::ledger::{Change, majority};
+use super::ledger::Change;
 use super::message::Message;
 use super::request::Operation;
 use crate::ring::Guarantee;
@@ -9,67 +9,62 @@ use crate::wire::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// When a member without a state takes part in a bootstrap.
+/// When a member without a state takes part in a bootstrap. [SV-10.6]
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub enum BootstrapRule {
-    /// With a majority of its configured voters.
+    /// When all its configured voters are present: an absent one may be running the cluster already.
     #[default]
+    AllVoters,
+    /// With a majority of them, as in release 0.6.0. **New members can then start a second cluster** beside one that
+    /// they do not reach, with its own holders of locks.
     Majority,
-    /// With a majority of each of these sets as well, because they may be the voters of a running cluster.
-    Majorities(Vec<BTreeSet<NodeId>>),
     /// Never: it joins a cluster that has these voters.
     Join(BTreeSet<NodeId>),
 }
 
 #[derive(Default)]
 pub(super) struct Scaling {
-    rule: BootstrapRule,
     /// The runs that have asked to leave, and the era up to which none of their nodes has returned.
     departed: BTreeMap<NodeId, u64>,
     era: u64,
 }
 
 impl Services {
-    /// Restricts bootstraps while this member has no state. [`found`](Self::found) overrides the rule.
+    /// Changes [`Config::bootstrap`](super::Config::bootstrap) while this member has no state.
     pub fn set_bootstrap_rule(&mut self, now: Duration, rule: BootstrapRule) {
-        if self.status.is_initialised() || rule == self.scaling.rule {
+        if self.status.is_initialised() || rule == self.config.bootstrap {
             return;
         }
         self.enter(now);
-        let before = self.initial_voters();
-        self.scaling.rule = rule;
+        let before = (self.initial_voters(), self.refuses_bootstrap());
+        self.config.bootstrap = rule;
         let is_undecided = self.membership.is_synchronised() && !self.view.agreement().is_some_and(|it| it.is_viable());
-        if is_undecided && self.membership.contains(self.me) && self.initial_voters() != before {
+        let has_changed = (self.initial_voters(), self.refuses_bootstrap()) != before;
+        if is_undecided && self.membership.contains(self.me) && has_changed {
             self.view.send(&Message::ViewChange, Guarantee::Safe);
         }
     }
 
-    /// The absent members for which [`BootstrapRule::Majorities`] makes a majority wait.
+    /// The absent voters for which [`BootstrapRule::AllVoters`] makes this member wait, if it has no state.
     pub fn awaited_for_bootstrap(&self) -> BTreeSet<NodeId> {
-        let BootstrapRule::Majorities(sets) = &self.scaling.rule else { return BTreeSet::new() };
-        let is_new = self.status.is_new() && !self.config.existing;
-        if !is_new || !majority(&self.config.voters.iter().copied().collect(), self.membership.participants()) {
-            return BTreeSet::new();
-        }
-        sets.iter()
-            .filter(|set| !majority(set, self.membership.participants()))
-            .flat_map(|set| set - self.membership.participants())
-            .collect()
+        let waits = self.config.bootstrap == BootstrapRule::AllVoters && self.status.is_new();
+        self.config.voters.iter().copied().filter(|node| waits && !self.membership.contains(*node)).collect()
     }
 
-    /// The voters that a member without a state announces. They count only if no member has one, and every release
-    /// finds that an empty set has no majority.
+    /// The voters that a member without a state announces. They count only if no member has one.
     pub(super) fn initial_voters(&self) -> BTreeSet<NodeId> {
-        match &self.scaling.rule {
+        match &self.config.bootstrap {
             BootstrapRule::Join(voters) => voters.clone(),
-            _ if self.awaited_for_bootstrap().is_empty() => self.config.voters.iter().copied().collect(),
-            _ => BTreeSet::new(),
+            _ => self.config.voters.iter().copied().collect(),
         }
     }
 
-    pub(super) fn joins_existing(&self) -> bool {
-        self.config.existing || (!self.status.is_initialised() && matches!(self.scaling.rule, BootstrapRule::Join(_)))
+    /// Whether this member tells the view that the cluster exists. Members of release 0.6.0 heed that too, so all
+    /// decide alike. It has no effect beside a member with a state. [SV-19] rule 6
+    pub(super) fn refuses_bootstrap(&self) -> bool {
+        let joins = !self.status.is_initialised() && matches!(self.config.bootstrap, BootstrapRule::Join(_));
+        self.config.existing || joins || !self.awaited_for_bootstrap().is_empty()
     }
 
     /// Whether this member stores its state.

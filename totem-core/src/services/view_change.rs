@@ -113,7 +113,7 @@ impl Services {
             damaged: self.status.is_damaged(),
             diverged: self.status.has_diverged(),
             slow: self.status.is_slow(),
-            existing: self.joins_existing(),
+            existing: self.refuses_bootstrap(),
             state_version: self.config.state_version,
             provenance,
             restored,

@@ -1,6 +1,7 @@
 //! Backs up a running fleet, and bootstraps a new fleet from a backup.
 
 use crate::config::member_list::Roster;
+use crate::runtime::coop::cooperative;
 use crate::store::Store;
 use crate::{Config, ConfigError, Fleet, Position, Refusal, StoreError, services_config};
 use harness_drive::locked::Locked;
@@ -98,7 +99,7 @@ impl Fleet {
     /// # Errors
     /// The backup is corrupt, or the directory already holds state or cannot be written.
     pub async fn restore(config: &Config, file: impl AsRef<Path>) -> Result<Position, BackupError> {
-        config.check()?;
+        cooperative(async { config.check() }).await?;
         let (config, path) = (config.clone(), file.as_ref().to_owned());
         threads::blocking("fleet-restore", move || restore(&config, path))
             .await

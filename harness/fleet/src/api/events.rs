@@ -1,7 +1,8 @@
 //! Publish and subscribe.
 
+use super::errors::position;
 use crate::runtime::feed;
-use crate::{Fleet, Outcome, Position, Request, trace};
+use crate::{Fleet, NotDone, Position, Request, trace};
 use bytes::Bytes;
 
 /// A published event, or a notice that events were missed.
@@ -34,6 +35,7 @@ pub enum News {
 
 /// A stream of events, from [`Fleet::subscribe`].
 #[derive(Debug)]
+#[must_use = "the subscription ends when it is dropped"]
 pub struct Subscription {
     events: feed::Receiver<feed::Events>,
     /// Keeps the member in the fleet.
@@ -53,8 +55,12 @@ impl Subscription {
 impl Fleet {
     /// Publishes an event to all subscribers of a prefix of `topic`.
     #[track_caller]
-    pub fn publish(&self, topic: impl Into<String>, payload: impl Into<Bytes>) -> impl Future<Output = Outcome> {
-        trace::write("publish", async move { self.request(Request::publish(topic, payload)).await })
+    pub fn publish(
+        &self,
+        topic: impl Into<String>,
+        payload: impl Into<Bytes>,
+    ) -> impl Future<Output = Result<Position, NotDone>> {
+        trace::write("publish", async move { position(self.request(Request::publish(topic, payload)).await) })
     }
 
     /// Subscribes to future events whose topic starts with `prefix`.

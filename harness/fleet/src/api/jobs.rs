@@ -3,7 +3,7 @@
 use super::lock::RETRY_INTERVAL;
 use crate::codec::{decode, encode, encode_unchecked, result};
 use crate::runtime::engine::Startup;
-use crate::{CodecError, Fleet, Outcome, Position, Refusal, RequestError, Retry, trace};
+use crate::{CodecError, Fleet, Outcome, Position, ReadError, Refusal, RequestError, Retry, trace};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::marker::PhantomData;
@@ -54,6 +54,7 @@ impl Drop for Claimed {
 
 /// One attempt at a job. The attempt fails if it is dropped, or if its member crashes or leaves.
 #[derive(Debug)]
+#[must_use = "the attempt fails when it is dropped"]
 pub struct Attempt<T>(Claimed, PhantomData<fn() -> T>);
 
 impl<T: DeserializeOwned> Attempt<T> {
@@ -234,28 +235,24 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
     }
 
     /// Counts the waiting and running jobs in the local replica, excluding dead letters. Takes linear time.
-    /// It waits for a replica like [`Map::get`](crate::Map::get).
-    #[track_caller]
-    pub fn len(&self) -> impl Future<Output = usize> {
-        trace::read("len", async move { self.fleet.or_pending(self.try_len().await).await })
-    }
-
-    /// Like [`len`](Self::len).
     ///
     /// # Errors
-    /// The member has left without a replica.
+    /// As for [`Map::get`](crate::Map::get).
     #[track_caller]
-    pub fn try_len(&self) -> impl Future<Output = Result<usize, CodecError>> {
-        trace::read("try_len", async move {
+    pub fn len(&self) -> impl Future<Output = Result<usize, ReadError>> {
+        trace::read("len", async move {
             let name = self.name.clone();
             self.fleet.read_data(|_| true, move |services| services.job_count(&name)).await
         })
     }
 
     /// Whether no job is waiting or running.
+    ///
+    /// # Errors
+    /// As for [`len`](Self::len).
     #[track_caller]
-    pub fn is_empty(&self) -> impl Future<Output = bool> {
-        trace::read("is_empty", async move { self.len().await == 0 })
+    pub fn is_empty(&self) -> impl Future<Output = Result<bool, ReadError>> {
+        trace::read("is_empty", async move { Ok(self.len().await? == 0) })
     }
 
     /// Returns up to `limit` dead letters, oldest first.
@@ -269,7 +266,8 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
             let name = self.name.clone();
             let all = self.fleet.read_data(|_| false, move |services| services.dead_letters(&name, limit)).await;
             let letter = |stored| DeadLetter { fleet: self.fleet.clone(), stored, job: PhantomData };
-            Ok(all.or(Err(Refusal::Withdrawn))?.into_iter().map(letter).collect())
+            let refusal = |error| if error == ReadError::Left { Refusal::Withdrawn } else { Refusal::TimedOut };
+            Ok(all.map_err(refusal)?.into_iter().map(letter).collect())
         })
     }
 }

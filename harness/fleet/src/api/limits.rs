@@ -1,6 +1,6 @@
 //! Size limits of the replicated state.
 
-use crate::{Fleet, Limits, Outcome, Request, Services};
+use crate::{Fleet, Limits, NotDone, Request, Services};
 
 impl Fleet {
     /// Returns the current limits, or `None` if the member has left.
@@ -23,7 +23,10 @@ impl Fleet {
     }
 
     /// Sets the limits for all members. They are part of the replicated state. Existing data is kept.
-    pub async fn set_limits(&self, limits: Limits) -> Outcome {
-        self.request(Request::limits(limits)).await
+    ///
+    /// # Errors
+    /// The change was refused, or its outcome is unknown.
+    pub async fn set_limits(&self, limits: Limits) -> Result<(), NotDone> {
+        self.request(Request::limits(limits)).await.done().map(drop)
     }
 }

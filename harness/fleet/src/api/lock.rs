@@ -1,11 +1,12 @@
 //! Leader election and locks, with leases and fencing tokens.
 
+use crate::runtime::coop::cooperative;
 use crate::runtime::engine::{Claim, Handle};
 use crate::runtime::ordered_watch as watch;
 use crate::status::telemetry::spanned;
 use crate::{Fleet, Primary, Refusal, Request, Token, Why, trace};
 use std::future::Future;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
@@ -89,9 +90,9 @@ impl Guard {
         shared.lease().saturating_sub(shared.clock.now())
     }
 
-    fn until_lost(&self) -> UntilLost {
+    fn until_lost(&self) -> impl Future<Output = ()> + Send + use<> {
         let (shared, mut status) = (self.handle.shared.clone(), self.status.clone());
-        UntilLost(Box::pin(async move {
+        Box::pin(async move {
             loop {
                 // Register before reading the lease, or this could sleep until an expiry that no longer holds.
                 let shortened = shared.shortened.notified();
@@ -112,7 +113,7 @@ impl Guard {
                     Ok(()) = status.changed() => {}
                 }
             }
-        }))
+        })
     }
 
     /// Whether it was released locally. The event loop may not know yet.
@@ -139,6 +140,7 @@ impl Drop for Guard {
 }
 
 /// A future that resolves when the lease expires or the lock is lost. It is `'static`, so it can move into a task.
+#[must_use = "it does nothing unless it is awaited"]
 pub struct UntilLost(Pin<Box<dyn Future<Output = ()> + Send>>);
 
 impl Future for UntilLost {
@@ -153,6 +155,7 @@ impl Future for UntilLost {
 ///
 /// Work done under it must take effect before [`remaining`](Turn::remaining) reaches zero.
 #[doc(alias("lease", "term", "leadership"))]
+#[must_use = "a lock is released when it is dropped, and a lease protects only work that checks it"]
 pub struct Turn<'a> {
     guard: GuardRef<'a>,
     token: Token,
@@ -199,6 +202,7 @@ impl Turn<'_> {
     ///
     /// The lease is renewed several times a second while the other members are reachable. No other member gets the
     /// lock within this time, unless this one releases it or leaves.
+    #[must_use]
     pub fn remaining(&self) -> Duration {
         self.guard().remaining()
     }
@@ -206,13 +210,15 @@ impl Turn<'_> {
     /// Whether the lease is valid right now.
     ///
     /// The answer may be stale by the time you use it. Prefer [`run`](Turn::run), and pass on the fencing token.
+    #[must_use]
     pub fn is_mine(&self) -> bool {
         !self.remaining().is_zero()
     }
 
     /// Returns a future that resolves when this member must stop working.
+    #[track_caller]
     pub fn until_lost(&self) -> UntilLost {
-        self.guard().until_lost()
+        UntilLost(Box::pin(cooperative(self.guard().until_lost())))
     }
 
     /// Confirms with the other members that this one still holds the lease. On `false`, it must stop working.
@@ -252,7 +258,7 @@ impl Turn<'_> {
                 let now = core.clock.now();
                 core.services.call_token(now);
             });
-            let mut lost = self.until_lost();
+            let mut lost = pin!(self.guard().until_lost());
             loop {
                 let confirmed = handle.shared.confirmed.notified();
                 tokio::pin!(confirmed);
@@ -289,7 +295,7 @@ impl Turn<'_> {
             tokio::select! {
                 biased;
                 // Polled first, so that the work never gets another step after the lease has ended.
-                () = self.until_lost() => None,
+                () = self.guard().until_lost() => None,
                 done = work => Some(done),
             }
         })
@@ -317,6 +323,7 @@ impl Turn<'_> {
 
 /// A candidate in a leader election. At most one member is the leader at any time. Dropping it resigns immediately.
 #[doc(alias("election", "leader"))]
+#[must_use = "the member is a candidate only after `turn`, and resigns when this is dropped"]
 pub struct ExactlyOne {
     fleet: Fleet,
     name: String,

@@ -1,11 +1,13 @@
 //! A replicated map with versions and watches.
 
+use super::errors::position;
 use crate::runtime::feed;
-use crate::{Batch, CodecError, Entry, Fleet, Outcome, Position, Refusal, Request, Services, trace};
+use crate::{Batch, Entry, Fleet, NotDone, Outcome, Position, ReadError, Refusal, Request, Services, trace};
 use bytes::{BufMut, Bytes, BytesMut};
 use tokio::sync::oneshot;
 
-/// A replicated key-value map of bytes. An entry's version is the position of the write that produced it.
+/// A replicated key-value map of bytes. An entry's version is the position of the write that produced it, which
+/// the write returns.
 #[derive(Clone, Debug)]
 pub struct Map {
     pub(super) fleet: Fleet,
@@ -30,6 +32,7 @@ pub struct Change {
 
 /// A stream of changes, from [`Map::watch`].
 #[derive(Debug)]
+#[must_use = "the watch ends when it is dropped"]
 pub struct Watch {
     changes: feed::Receiver<feed::Changes>,
     prefix: usize,
@@ -62,13 +65,21 @@ impl Map {
 
     /// Writes an entry unconditionally.
     #[track_caller]
-    pub fn put(&self, key: impl AsRef<[u8]>, value: impl Into<Bytes>) -> impl Future<Output = Outcome> {
+    pub fn put(
+        &self,
+        key: impl AsRef<[u8]>,
+        value: impl Into<Bytes>,
+    ) -> impl Future<Output = Result<Position, NotDone>> {
         trace::write("put", async move { self.write(Batch::new().put(self.key(key), value)).await })
     }
 
     /// Creates an entry. Refused with [`Refusal::Changed`] if it exists.
     #[track_caller]
-    pub fn insert(&self, key: impl AsRef<[u8]>, value: impl Into<Bytes>) -> impl Future<Output = Outcome> {
+    pub fn insert(
+        &self,
+        key: impl AsRef<[u8]>,
+        value: impl Into<Bytes>,
+    ) -> impl Future<Output = Result<Position, NotDone>> {
         trace::write("insert", async move {
             let key = self.key(key);
             self.write(Batch::new().if_absent(key.clone()).put(key, value)).await
@@ -82,7 +93,7 @@ impl Map {
         key: impl AsRef<[u8]>,
         version: Position,
         value: impl Into<Bytes>,
-    ) -> impl Future<Output = Outcome> {
+    ) -> impl Future<Output = Result<Position, NotDone>> {
         trace::write("replace", async move {
             let key = self.key(key);
             self.write(Batch::new().if_version(key.clone(), version).put(key, value)).await
@@ -92,7 +103,11 @@ impl Map {
     /// Writes an ephemeral entry, which is deleted when this member leaves or is declared failed.
     #[doc(alias = "ephemeral")]
     #[track_caller]
-    pub fn put_while_here(&self, key: impl AsRef<[u8]>, value: impl Into<Bytes>) -> impl Future<Output = Outcome> {
+    pub fn put_while_here(
+        &self,
+        key: impl AsRef<[u8]>,
+        value: impl Into<Bytes>,
+    ) -> impl Future<Output = Result<Position, NotDone>> {
         trace::write("put_while_here", async move {
             self.write(Batch::new().put(self.key(key), value).with_session()).await
         })
@@ -100,63 +115,44 @@ impl Map {
 
     /// Deletes an entry if it exists.
     #[track_caller]
-    pub fn delete(&self, key: impl AsRef<[u8]>) -> impl Future<Output = Outcome> {
+    pub fn delete(&self, key: impl AsRef<[u8]>) -> impl Future<Output = Result<Position, NotDone>> {
         trace::write("delete", async move { self.write(Batch::new().delete(self.key(key))).await })
     }
 
-    async fn write(&self, batch: Batch) -> Outcome {
+    async fn write(&self, batch: Batch) -> Result<Position, NotDone> {
         self.request(Request::write(batch)).await
     }
 
-    pub(crate) async fn request(&self, write: Request) -> Outcome {
+    pub(crate) async fn request(&self, write: Request) -> Result<Position, NotDone> {
         match self.fleet.request(write).await {
             // Report the key without the name of its map.
             Outcome::Refused(Refusal::Changed { key }) => {
                 let prefix = key.iter().position(|byte| *byte == 0).map_or(0, |end| end + 1);
-                Outcome::Refused(Refusal::Changed { key: key.slice(prefix..) })
+                Err(Refusal::Changed { key: key.slice(prefix..) }.into())
             }
-            outcome => outcome,
+            outcome => position(outcome),
         }
     }
 
-    /// Reads a committed entry from the local replica, which may be stale. [`Map::current`] makes it linearizable.
+    /// Reads a committed entry from the local replica, which may lack writes that other members have finished.
+    /// [`Map::current`] makes it linearizable.
     ///
-    /// `None` always means that there was no such entry. So it waits, without a timeout, while the member has no
-    /// committed replica. A member that has left reads its last replica. If it left without one, this never
-    /// returns, and logs a warning; [`try_get`](Self::try_get) fails instead.
-    #[track_caller]
-    pub fn get(&self, key: impl AsRef<[u8]>) -> impl Future<Output = Option<Entry>> {
-        trace::read("get", async move { self.fleet.or_pending(self.try_get(key).await).await })
-    }
-
-    /// Like [`get`](Self::get).
+    /// `None` always means that there was no such entry. A member that has left reads its last replica.
     ///
     /// # Errors
-    /// The member has left without a replica.
+    /// The member has no committed replica after [`Config::patience`](crate::Config::patience), or has left without one.
     #[track_caller]
-    pub fn try_get(&self, key: impl AsRef<[u8]>) -> impl Future<Output = Result<Option<Entry>, CodecError>> {
-        trace::read(
-            "try_get",
-            async move { self.read(self.key(key), |services, key| services.get(key).cloned()).await },
-        )
+    pub fn get(&self, key: impl AsRef<[u8]>) -> impl Future<Output = Result<Option<Entry>, ReadError>> {
+        trace::read("get", async move { self.read(self.key(key), |services, key| services.get(key).cloned()).await })
     }
 
-    /// Returns the entries whose keys start with `prefix`, sorted by key. It reads and waits like [`get`](Self::get).
-    #[track_caller]
-    pub fn entries(&self, prefix: impl AsRef<[u8]>) -> impl Future<Output = Vec<(Bytes, Entry)>> {
-        trace::read("entries", async move { self.fleet.or_pending(self.try_entries(prefix).await).await })
-    }
-
-    /// Like [`entries`](Self::entries).
+    /// Returns the entries of the local replica whose keys start with `prefix`, sorted by key.
     ///
     /// # Errors
-    /// The member has left without a replica.
+    /// As for [`get`](Self::get).
     #[track_caller]
-    pub fn try_entries(
-        &self,
-        prefix: impl AsRef<[u8]>,
-    ) -> impl Future<Output = Result<Vec<(Bytes, Entry)>, CodecError>> {
-        trace::read("try_entries", async move {
+    pub fn entries(&self, prefix: impl AsRef<[u8]>) -> impl Future<Output = Result<Vec<(Bytes, Entry)>, ReadError>> {
+        trace::read("entries", async move {
             let mut entries = Vec::new();
             for (key, entry) in self.read(self.key(prefix), Services::snapshot_entries).await? {
                 entries.push((key.slice(self.prefix.len()..), entry));
@@ -170,7 +166,7 @@ impl Map {
         &self,
         prefix: Bytes,
         read: impl FnOnce(&Services, &[u8]) -> T + Clone + Send + 'static,
-    ) -> Result<T, CodecError> {
+    ) -> Result<T, ReadError> {
         let concerned = prefix.clone();
         let is_changing = move |services: &Services| services.has_uncommitted_writes(&concerned);
         self.fleet.read_data(is_changing, move |services| read(services, &prefix)).await

@@ -1,6 +1,7 @@
 //! The handles for locks, maps, jobs, events, shards, placement and backups.
 
 pub(crate) mod backup;
+pub(crate) mod errors;
 pub(crate) mod events;
 pub(crate) mod jobs;
 pub(crate) mod limits;

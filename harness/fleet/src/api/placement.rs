@@ -1,6 +1,7 @@
 //! Services that the policy engine places.
 
 use crate::config::ring_config::Plan;
+use crate::runtime::coop::cooperative;
 use crate::{Config, ConfigError, JoinError};
 use agents::native::{Agent, Registry};
 use harness_drive::node::{DriveError, Embedded, NodeHandle};
@@ -52,6 +53,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// No lease protects these services. A partitioned member stops them when it notices, and the others start them after
 /// `suspect_after`. If a service must never run twice, make it wait for [`exactly_one`](crate::Fleet::exactly_one), or
 /// configure fencing.
+#[must_use = "nothing runs until `start`"]
 pub struct Placement {
     config: Config,
     agents: Registry,
@@ -68,7 +70,6 @@ impl Placement {
 
     /// Adds a service that runs on one member and is monitored every ten seconds. `make` is called on each member that
     /// probes or runs it.
-    #[must_use]
     pub fn service<A: Agent + 'static>(mut self, name: &str, mut make: impl FnMut() -> A + Send + 'static) -> Self {
         self.agents.register(PROVIDER, name, move |_| Box::new(make()));
         // Writing into a string cannot fail.
@@ -78,7 +79,6 @@ impl Placement {
 
     /// Adds configuration in `crm configure` syntax: `location`, `colocation`, `order`, `group`,
     /// `clone ... meta promotable=true`, `property`.
-    #[must_use]
     pub fn rules(mut self, text: &str) -> Self {
         self.rules += text;
         self.rules.push('\n');
@@ -90,6 +90,7 @@ impl Placement {
     /// # Errors
     /// The configuration or a rule is invalid, or the address or state directory cannot be used.
     pub async fn start(self) -> Result<Placed, JoinError> {
+        tokio::task::consume_budget().await;
         let text = self.text + &self.rules;
         let mut cib = empty_cib();
         cib_core::crmsh::configure(&mut cib, &text).map_err(|error| ConfigError::Engine(error.to_string()))?;
@@ -126,6 +127,7 @@ async fn configure(node: NodeHandle, text: String) {
 }
 
 /// A running member of a [`Placement`]. Dropping it moves its services away, then leaves the cluster.
+#[must_use = "the member leaves when this is dropped"]
 pub struct Placed {
     handle: NodeHandle,
     stop: oneshot::Sender<()>,
@@ -135,7 +137,7 @@ pub struct Placed {
 impl Placed {
     /// Returns the output of `crm status`, or an empty string if the member has left.
     pub async fn status(&self) -> String {
-        self.handle.with(|services, now| services.status_text(now)).await.unwrap_or_default()
+        cooperative(self.handle.with(|services, now| services.status_text(now))).await.unwrap_or_default()
     }
 
     /// The underlying node, for its configuration, attributes and admin requests.

@@ -14,6 +14,7 @@ use totem_core::services::Sharding;
 /// The members that [`run`](Self::run) them hold equal numbers of shards, to within one. When a member joins or leaves,
 /// as few shards as possible move.
 #[derive(Clone, Debug)]
+#[must_use = "the member gets no shards until `run`"]
 pub struct Shards {
     fleet: Fleet,
     sharding: Arc<Sharding>,

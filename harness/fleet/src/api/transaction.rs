@@ -1,6 +1,6 @@
 //! Atomic, conditional writes to typed maps.
 
-use crate::codec::{encode, result};
+use crate::codec::encode;
 use crate::{Batch, Bytes, CodecError, Position, Request, RequestError, Token, Turn, TypedMap, trace};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -96,7 +96,7 @@ impl<V: Serialize + DeserializeOwned> Transaction<V> {
             if let Some((lock, token)) = self.fence {
                 request = request.under(lock, token);
             }
-            Ok(result(self.map.map.request(request).await)?.0)
+            Ok(self.map.map.request(request).await?)
         })
     }
 }

@@ -1,15 +1,15 @@
 //! A map whose values are of one type.
 
-use crate::codec::{decode, encode, result};
-use crate::{CodecError, Entry, Map, Position, Refusal, RequestError, Watch, trace};
+use crate::codec::{decode, encode};
+use crate::{CodecError, Entry, Map, Position, ReadError, Refusal, RequestError, Watch, trace};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::marker::PhantomData;
 
 /// A [`Map`] from strings to values of a serde type. Writes return the new version.
 ///
-/// Reading an entry that does not decode returns a [`CodecError`] and leaves it unchanged. Unknown fields are skipped,
-/// so an older program that writes a value back drops them; `#[serde(deny_unknown_fields)]` prevents that.
+/// Reading an entry that does not decode returns [`ReadError::Codec`] and leaves it unchanged. Unknown fields are
+/// skipped, so an older program that writes a value back drops them; `#[serde(deny_unknown_fields)]` prevents that.
 #[derive(Debug)]
 pub struct TypedMap<V> {
     pub(crate) map: Map,
@@ -41,6 +41,7 @@ fn versioned<V: DeserializeOwned>(entry: Entry) -> Result<Versioned<V>, CodecErr
 
 /// A stream of changes, from [`TypedMap::watch`].
 #[derive(Debug)]
+#[must_use = "the watch ends when it is dropped"]
 pub struct TypedWatch<V> {
     watch: Watch,
     value: PhantomData<fn() -> V>,
@@ -84,13 +85,13 @@ impl<V: Serialize + DeserializeOwned> TypedMap<V> {
     /// Writes an entry unconditionally.
     #[track_caller]
     pub fn put(&self, key: &str, value: &V) -> impl Future<Output = Result<Position, RequestError>> {
-        trace::write("put", async move { Ok(result(self.map.put(key, encode(value)?).await)?.0) })
+        trace::write("put", async move { Ok(self.map.put(key, encode(value)?).await?) })
     }
 
     /// Writes a new entry: [`Refusal::Changed`] if it exists.
     #[track_caller]
     pub fn insert(&self, key: &str, value: &V) -> impl Future<Output = Result<Position, RequestError>> {
-        trace::write("insert", async move { Ok(result(self.map.insert(key, encode(value)?).await)?.0) })
+        trace::write("insert", async move { Ok(self.map.insert(key, encode(value)?).await?) })
     }
 
     /// Compare and swap: [`Refusal::Changed`] unless the entry has this version.
@@ -101,41 +102,32 @@ impl<V: Serialize + DeserializeOwned> TypedMap<V> {
         version: Position,
         value: &V,
     ) -> impl Future<Output = Result<Position, RequestError>> {
-        trace::write("replace", async move { Ok(result(self.map.replace(key, version, encode(value)?).await)?.0) })
+        trace::write("replace", async move { Ok(self.map.replace(key, version, encode(value)?).await?) })
     }
 
     /// Writes an entry that is deleted when this member leaves or dies.
     #[track_caller]
     pub fn put_while_here(&self, key: &str, value: &V) -> impl Future<Output = Result<Position, RequestError>> {
-        trace::write("put_while_here", async move { Ok(result(self.map.put_while_here(key, encode(value)?).await)?.0) })
+        trace::write("put_while_here", async move { Ok(self.map.put_while_here(key, encode(value)?).await?) })
     }
 
     /// Deletes an entry, if it exists.
     #[track_caller]
     pub fn delete(&self, key: &str) -> impl Future<Output = Result<Position, RequestError>> {
-        trace::write("delete", async move { Ok(result(self.map.delete(key).await)?.0) })
+        trace::write("delete", async move { Ok(self.map.delete(key).await?) })
     }
 
-    /// Reads the local replica, like [`Map::try_get`].
+    /// Reads the local replica, which may be stale, like [`Map::get`].
     #[track_caller]
-    pub fn get(&self, key: &str) -> impl Future<Output = Result<Option<Versioned<V>>, CodecError>> {
-        trace::read("get", async move { self.map.try_get(key).await?.map(versioned).transpose() })
+    pub fn get(&self, key: &str) -> impl Future<Output = Result<Option<Versioned<V>>, ReadError>> {
+        trace::read("get", async move { Ok(self.map.get(key).await?.map(versioned).transpose()?) })
     }
 
-    /// Returns the entries whose keys start with `prefix`, sorted by key.
+    /// Returns the entries of the local replica whose keys start with `prefix`, sorted by key, like [`Map::entries`].
     #[track_caller]
-    pub fn entries(&self, prefix: &str) -> impl Future<Output = Vec<(String, Result<Versioned<V>, CodecError>)>> {
-        trace::read("entries", async move { self.map.fleet.or_pending(self.try_entries(prefix).await).await })
-    }
-
-    /// Like [`entries`](Self::entries).
-    ///
-    /// # Errors
-    /// The member has left without a replica.
-    #[track_caller]
-    pub fn try_entries(&self, prefix: &str) -> impl Future<Output = Result<Vec<Decoded<V>>, CodecError>> {
-        trace::read("try_entries", async move {
-            let entries = self.map.try_entries(prefix).await?.into_iter();
+    pub fn entries(&self, prefix: &str) -> impl Future<Output = Result<Vec<Decoded<V>>, ReadError>> {
+        trace::read("entries", async move {
+            let entries = self.map.entries(prefix).await?.into_iter();
             Ok(entries.map(|(key, entry)| (String::from_utf8_lossy(&key).into(), versioned(entry))).collect())
         })
     }

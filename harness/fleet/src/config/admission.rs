@@ -4,15 +4,11 @@ use super::member_list::{AddressBook, Roster};
 use super::{MAX_MEMBERS, is_name};
 use crate::runtime::engine::Core;
 use crate::runtime::ring::RingCommand;
-use crate::{Config, Trouble};
+use crate::{Config, Primary, Trouble};
 use std::collections::BTreeSet;
-use std::time::Duration;
 use totem_core::link::Introduction;
 use totem_core::services::BootstrapRule;
 use totem_core::wire::NodeId;
-
-/// A majority without a state waits `suspect_after` for the other members, but no longer than this.
-const MAX_BOOTSTRAP_DELAY: Duration = Duration::from_secs(2);
 
 /// This member's own admission.
 #[derive(Default)]
@@ -40,6 +36,16 @@ impl Core {
         self.lists.contacts().is_some_and(|contacts| contacts.verified.contains(&node))
     }
 
+    /// The identity of this member's fleet, as in its introduction. A fleet without directories has none.
+    pub(super) fn identity(&self) -> &str {
+        &self.reconfiguration.admission.announced.cluster
+    }
+
+    /// Whether a process has the state of another fleet.
+    fn is_foreign(&self, theirs: &Introduction) -> bool {
+        !self.identity().is_empty() && !theirs.cluster.is_empty() && theirs.cluster != self.identity()
+    }
+
     /// The processes that list this member, and that it neither lists nor knows to be removed.
     fn unlisted<'a>(&'a self, roster: &'a Roster) -> impl Iterator<Item = (NodeId, &'a Introduction)> {
         self.introductions().filter(|(_, theirs)| {
@@ -55,6 +61,7 @@ impl Core {
         let admitted = self.unlisted(roster).filter(|(node, theirs)| {
             let is_known = roster.admitted.contains_key(&theirs.name);
             let asks = theirs.is_joining && own.is_subset(&theirs.members) && !self.is_rival(roster, theirs);
+            let asks = asks && !self.is_foreign(theirs);
             // Only the state tells who was removed. It cannot be read while the view waits for this very member.
             let is_awaited = self.shared.view.borrow().iter().any(|view| view.awaited.contains(node));
             let may_join = self.services.has_state() || theirs.voters.contains(node) || is_awaited;
@@ -127,13 +134,15 @@ impl Core {
         let listed = || self.introductions().filter(|(node, _)| members.contains(node)).map(|(_, theirs)| theirs);
         let is_new_to = |theirs: &Introduction| !theirs.members.contains(&me) || !theirs.voters.contains(&me);
         let running = listed().find(|theirs| is_new_to(theirs) && !theirs.voters.is_empty() && !theirs.is_provisional);
-        let rule = running.map_or_else(|| self.bootstrap_rule(), |it| BootstrapRule::Join(it.voters.clone()));
+        let rule = running.map_or(BootstrapRule::AllVoters, |it| BootstrapRule::Join(it.voters.clone()));
         let omitting = listed().filter(|theirs| !theirs.members.contains(&me)).count();
         let listing = 1 + listed().filter(|theirs| theirs.members.contains(&me)).count();
         self.services.set_bootstrap_rule(self.clock.now(), rule);
         let awaited = self.services.awaited_for_bootstrap().into_iter().map(|node| roster.name(node));
-        let awaited = Vec::from_iter(awaited.filter(|_| self.config.is_stateful_set).collect::<BTreeSet<_>>());
-        let trouble = (!awaited.is_empty() && !self.shared.can_act()).then_some(Trouble::NotBootstrapped { awaited });
+        let awaited = Vec::from_iter(awaited.collect::<BTreeSet<_>>());
+        let standing = self.shared.view.borrow().as_ref().map(|view| view.standing);
+        let waits = !awaited.is_empty() && matches!(standing, Some(Primary::NoMemory { remember: 0, .. }));
+        let trouble = waits.then_some(Trouble::NotBootstrapped { awaited });
         self.set_issues(|trouble| matches!(trouble, Trouble::NotBootstrapped { .. }), trouble);
 
         let has_vote = self.reconfiguration.votes.is_voter && self.has_vote();
@@ -143,23 +152,11 @@ impl Core {
         (own.name, own.addresses, own.members) = (self.config.name.clone(), roster.own().to_vec(), members);
         own.voters = state.map(|_| self.services.voters()).unwrap_or_default();
         (own.is_provisional, own.is_joining) = (state == Some(true), omitting > 0 && !admission.is_complete);
+        own.namespace = self.config.namespace.clone().unwrap_or_default();
+        own.cluster = self.services.health().cluster.map(|id| id.to_string()).unwrap_or_default();
         if admission.announced != own {
             admission.announced.clone_from(&own);
             self.ring_commands.push(RingCommand::Describe(own));
-        }
-    }
-
-    /// The rule while no fleet is known to run.
-    fn bootstrap_rule(&self) -> BootstrapRule {
-        let (config, until) = (&self.config, self.started + self.config.suspect_after.min(MAX_BOOTSTRAP_DELAY));
-        if config.is_stateful_set {
-            // Half of an even number is enough to meet each of its majorities.
-            let sizes = (1..config.members.len()).step_by(2);
-            BootstrapRule::Majorities(sizes.map(|size| config.voters().take(size).collect()).collect())
-        } else if self.lists.contacts().is_some() && self.clock.now() < until {
-            BootstrapRule::Majorities(config.voters().map(|node| [node].into()).collect())
-        } else {
-            BootstrapRule::Majority
         }
     }
 }

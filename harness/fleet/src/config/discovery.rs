@@ -1,7 +1,8 @@
 //! Resolves the host names of members: this member's at startup, and the others' while it runs.
 //!
 //! Only missing members are resolved. A healthy fleet therefore sends no queries. What a member proves about its own
-//! address outranks any resolver, so neither a DNS outage nor a stale cache entry can disconnect it. [SV-17.7]
+//! address outranks any resolver, so neither a DNS outage nor a stale cache entry can disconnect it. But another fleet
+//! may have the same names and secret, so a sender with a state must also be known to belong to this one. [SV-17.7]
 
 use super::member_list::Roster;
 use super::ring_config::{Endpoint, ResolveError};
@@ -13,6 +14,8 @@ use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
+use totem_core::link::Introduction;
+use totem_core::wire::NodeId;
 
 /// The time between two rounds of lookups.
 pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(500);
@@ -97,7 +100,7 @@ impl Core {
         let (roster, present) = (self.roster.borrow().clone(), self.shared.view().members);
         let mut wanted = roster.configured.clone();
         wanted.retain(|name, endpoints| {
-            let here = (present.contains(name) || self.is_verified(Config::number(name)))
+            let here = (present.contains(name) || self.is_located(Config::number(name)))
                 && roster.addresses.contains_key(name);
             *name != roster.config.name && !here && endpoints.iter().any(|endpoint| endpoint.address().is_none())
         });
@@ -136,16 +139,35 @@ impl Core {
         let is_certain = |other: &String| {
             let node = Config::number(other);
             let answers = self.lists.contacts().is_some_and(|contacts| contacts.answering.contains(&node));
-            present.contains(other) || answers || self.is_verified(node)
+            present.contains(other) || answers || self.is_located(node)
         };
         if !all.iter().any(|(other, is)| (*other == name) != (*is == at) && is_certain(other)) {
             self.move_member(&name, &at);
         }
     }
 
+    /// Whether a member has proved where it is, so that its name need not be resolved.
+    fn is_located(&self, node: NodeId) -> bool {
+        self.introductions().any(|(other, theirs)| other == node && self.outranks_resolver(node, theirs))
+    }
+
+    /// Whether an introduction is from this fleet. The members of another one still send to the address that one of
+    /// them has given up, and this member may have it now.
+    fn outranks_resolver(&self, node: NodeId, theirs: &Introduction) -> bool {
+        let belongs = if theirs.voters.is_empty() {
+            // It remembers no addresses of an earlier run, so it has found this member by its name.
+            let is_unresolved = self.reconfiguration.discovery.unresolved.contains_key(&theirs.name);
+            self.services.is_provisional().is_some() || is_unresolved
+        } else {
+            !self.identity().is_empty() && theirs.cluster == self.identity()
+        };
+        let answers = self.lists.contacts().is_some_and(|contacts| contacts.answering.contains(&node));
+        self.is_verified(node) && (belongs || answers || self.lists.is_listed_at(node, &theirs.addresses))
+    }
+
     /// Moves members to the addresses at which they have introduced themselves.
     pub(super) fn follow_introductions(&mut self) {
-        let verified = self.introductions().filter(|(node, _)| self.is_verified(*node));
+        let verified = self.introductions().filter(|(node, theirs)| self.outranks_resolver(*node, theirs));
         for (name, at) in Vec::from_iter(verified.map(|(_, theirs)| (theirs.name.clone(), theirs.addresses.clone()))) {
             self.move_member(&name, &at);
             if self.reconfiguration.discovery.unresolved.remove(&name).is_some() {

@@ -7,6 +7,7 @@ use super::admission::Admission;
 use super::discovery::Discovery;
 use super::ring_config::{Endpoint, Plan};
 use super::voters::Votes;
+use crate::runtime::coop::cooperative;
 use crate::runtime::engine::Core;
 use crate::runtime::ring::RingCommand;
 use crate::status::telemetry::Level;
@@ -362,7 +363,7 @@ impl Fleet {
     pub async fn add_member(&self, name: impl Into<String>, at: impl Into<Addresses>) -> Result<(), ChangeError> {
         let name = name.into();
         let wanted = self.roster().config_with(&name, at.into());
-        let plan = Plan::of(&wanted).await?;
+        let plan = cooperative(Plan::of(&wanted)).await?;
         let addresses = plan.addresses.get(&name).into_iter().flatten().map(ToString::to_string);
         let configured = wanted.endpoints()?.remove(&name).into_iter().flatten().map(|endpoint| format!("@{endpoint}"));
         self.write_member(&name, addresses.chain(configured).collect::<Vec<_>>().join(" ")).await
@@ -424,7 +425,7 @@ impl Fleet {
         let (new, at) = (new.into(), at.into());
         let mut without = (*self.roster()).clone();
         without.addresses.remove(old);
-        Plan::of(&without.config_with(&new, at.clone())).await?;
+        cooperative(Plan::of(&without.config_with(&new, at.clone()))).await?;
         if old != new {
             self.remove_member(old).await?;
         }
@@ -445,7 +446,7 @@ impl Fleet {
     /// The secret is too short, or the fleet was started without one.
     pub async fn change_secret(&self, secret: impl AsRef<[u8]>) -> Result<(), ChangeError> {
         let secret = secret.as_ref().to_vec();
-        self.roster().config.clone().secret(&secret).check()?;
+        cooperative(async { self.roster().config.clone().secret(&secret).check() }).await?;
         let (answer, answered) = oneshot::channel();
         self.handle.submit(move |core| core.change_secret(secret, answer));
         match answered.await {
@@ -460,12 +461,10 @@ impl Fleet {
     /// members had are lost.
     ///
     /// **First make sure that the other members are down**, and keep them down until their state directories are
-    /// removed. Otherwise there are two fleets and two leaders. **Start their replacements with
-    /// [`Config::existing_fleet`]**, or they elect leaders among themselves until they reach the survivors.
+    /// removed. Otherwise there are two fleets and two leaders.
     ///
-    /// This does nothing if a majority with the state is present. If no present member has any state, it bootstraps the
-    /// fleet, which then accepts writes ([`View::awaited`](crate::View)). [`Fleet::view`] shows when it has taken
-    /// effect.
+    /// This does nothing if a majority with the state is present. If no present member has any state, it starts the
+    /// fleet without the [absent ones](crate::Trouble::NotBootstrapped). [`Fleet::view`] shows when it has taken effect.
     #[doc(alias("force_quorum", "bootstrap"))]
     pub async fn go_on_without_majority(&self) {
         self.call(|core| {

@@ -3,6 +3,7 @@
 mod admission;
 pub(crate) mod discovery;
 pub(crate) mod member_list;
+mod namespace;
 pub(crate) mod ring_config;
 mod voters;
 
@@ -94,7 +95,7 @@ pub enum ConfigError {
         /// The names in the list.
         members: String,
     },
-    /// A member or cluster name is invalid.
+    /// The name of a member, cluster or namespace is invalid.
     #[error(
         "'{0}' cannot be the name of a member: use letters, digits, '-', '_' and '.', 64 of them at most, and no IP \
          address"
@@ -223,6 +224,8 @@ pub enum ConfigError {
 pub struct Config {
     pub(super) name: String,
     pub(super) cluster: String,
+    /// `None` while it is unknown.
+    pub(super) namespace: Option<String>,
     pub(super) members: Vec<(String, Addresses)>,
     pub(super) secret: Option<Vec<u8>>,
     pub(super) state_dir: Option<PathBuf>,
@@ -245,7 +248,6 @@ pub struct Config {
     /// `None`: no TCP port is opened.
     pub(super) watchers: Option<u16>,
     pub(super) state_version: u32,
-    pub(super) existing: bool,
 }
 
 impl std::fmt::Debug for Config {
@@ -265,7 +267,7 @@ impl std::fmt::Debug for Config {
             .field("read_only", &self.read_only)
             .field("watchers", &self.watchers)
             .field("state_version", &self.state_version)
-            .field("existing_fleet", &self.existing)
+            .field("namespace", &self.namespace)
             .finish_non_exhaustive()
     }
 }
@@ -276,6 +278,7 @@ impl Config {
         Config {
             name: name.into(),
             cluster: "fleet".to_owned(),
+            namespace: None,
             members: Vec::new(),
             secret: None,
             state_dir: None,
@@ -293,14 +296,14 @@ impl Config {
             read_only: false,
             watchers: None,
             state_version: 0,
-            existing: false,
         }
     }
 
     /// Sets the names and addresses of all members, including this one. Several addresses per member are redundant
     /// links.
     ///
-    /// Locks and writes need a majority: three members tolerate one failure, two tolerate none.
+    /// Locks and writes need a majority: three members tolerate one failure, two tolerate none. A new fleet
+    /// starts when all of them have joined once.
     ///
     /// Host names need not resolve yet. A missing member's name is resolved twice a second, so it may come back at a
     /// different address.
@@ -320,8 +323,7 @@ impl Config {
     /// The service needs `publishNotReadyAddresses: true`, and the set `podManagementPolicy: Parallel`: no member is
     /// ready before it has found others.
     ///
-    /// A rollout may change `voters`. Pods without a state therefore start a new fleet only together with pod 0, two of
-    /// the first three, and so on: those might be running one already.
+    /// A rollout may change `voters`. Pods of other [namespaces](Self::namespace) are other fleets.
     #[must_use]
     pub fn stateful_set(mut self, service: &str, voters: u8) -> Self {
         let pod =
@@ -394,17 +396,6 @@ impl Config {
         self
     }
 
-    /// Joins an existing fleet, and never bootstraps a new one.
-    ///
-    /// If this member has no stored state, it grants no leases until it reaches a member that has. This is required for
-    /// replacements after [`go_on_without_majority`](crate::Fleet::go_on_without_majority), and correct for every start
-    /// but the first. It also keeps a fleet whose volumes are all unmounted from starting without its data.
-    #[must_use]
-    pub fn existing_fleet(mut self) -> Self {
-        self.existing = true;
-        self
-    }
-
     /// The path of a file in the state directory, for messages.
     pub(super) fn state_file(&self, name: &str) -> PathBuf {
         self.state_dir.clone().unwrap_or_default().join(name)
@@ -445,6 +436,17 @@ impl Config {
     #[must_use]
     pub fn cluster(mut self, name: impl Into<String>) -> Self {
         self.cluster = name.into();
+        self
+    }
+
+    /// Sets the namespace. Processes of different namespaces ignore each other, even with the same names and secret.
+    ///
+    /// With [`stateful_set`](Self::stateful_set), the default is the pod's namespace, from its service account or its
+    /// DNS search domains. Otherwise there is none. A process without one talks to all, so a rolling restart can add
+    /// it. Unlike the [`cluster`](Self::cluster) name, it is not stored.
+    #[must_use]
+    pub fn namespace(mut self, name: impl Into<String>) -> Self {
+        self.namespace = Some(name.into());
         self
     }
 
@@ -564,8 +566,8 @@ impl Config {
             let members = self.members.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", ");
             return Err(ConfigError::NotListed { name: self.name.clone(), members });
         }
-        if !is_name(&self.cluster) {
-            return Err(ConfigError::Name(self.cluster.clone()));
+        if let Some(name) = self.namespace.iter().chain([&self.cluster]).find(|name| !is_name(name)) {
+            return Err(ConfigError::Name(name.clone()));
         }
         match &self.secret {
             Some(secret) if secret.len() < MIN_SECRET_LEN => return Err(ConfigError::Secret(secret.len())),

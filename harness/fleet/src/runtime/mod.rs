@@ -2,6 +2,7 @@
 
 pub(crate) mod background;
 pub(crate) mod clock;
+pub(crate) mod coop;
 pub(crate) mod engine;
 pub(crate) mod event_loop;
 pub(crate) mod feed;

@@ -1,12 +1,11 @@
-//! When a read is answered. It shows only committed data, and waits while the member has none.
+//! When a read is answered. It shows only committed data, and waits for a while if the member has none.
 //!
 //! Another member may acknowledge a write a moment before this one learns of its commit. So a read also waits for the
 //! delivered changes that concern it, while they are likely to be committed. A lock is granted only after all earlier
 //! changes are committed, so its holder sees what the last holder wrote.
 
 use super::engine::{Command, Core};
-use crate::status::telemetry::Level;
-use crate::{CodecError, Fleet, Position, Primary, STARTUP_TIMEOUT, Services};
+use crate::{Fleet, Position, Primary, ReadError, STARTUP_TIMEOUT, Services};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -17,8 +16,16 @@ struct Read {
     after: Position,
     /// Closed if the caller is cancelled.
     caller: Option<oneshot::Sender<()>>,
-    /// Its result can say that there is no state, so it does not wait for one that is not coming.
-    can_fail: bool,
+    wait: Wait,
+}
+
+/// How long a read waits for a replica.
+#[derive(Clone, Copy)]
+enum Wait {
+    /// It begins a watch, whose first change waits instead.
+    Always,
+    WhileExpected,
+    Until(Duration),
 }
 
 /// The reads that wait.
@@ -49,7 +56,7 @@ impl Core {
     /// Runs a closure once the state can be read, and all events up to it have been handled.
     pub(crate) fn when_readable(&mut self, run: Command) {
         let after = self.services.delivered();
-        self.reads.waiting().push(Read { run, after, caller: None, can_fail: false });
+        self.reads.waiting().push(Read { run, after, caller: None, wait: Wait::Always });
     }
 
     /// Runs the reads whose wait is over. Returns whether any has ended.
@@ -67,7 +74,11 @@ impl Core {
             waiting.extract_if(.., |read| runs_all || read.after <= position).for_each(|read| (read.run)(self));
         } else {
             let is_coming = self.expects_state(now);
-            waiting.retain(|read| is_coming || !read.can_fail);
+            waiting.retain(|read| match read.wait {
+                Wait::Always => true,
+                Wait::WhileExpected => is_coming,
+                Wait::Until(deadline) => now < deadline,
+            });
             waiting.retain(|read| read.caller.as_ref().is_none_or(|caller| !caller.is_closed()));
         }
         *self.reads.waiting() = waiting;
@@ -82,19 +93,24 @@ impl Core {
 }
 
 impl Fleet {
-    /// Reads maps or queues, however long that takes. A member that has ended reads its last replica, and fails if
-    /// it has none. `is_changing` says whether uncommitted changes may concern the read.
+    /// Reads maps or queues. A member that has ended reads its last replica. `is_changing` says whether uncommitted
+    /// changes may concern the read.
     pub(crate) async fn read_data<T: Send + 'static>(
         &self,
         is_changing: impl FnOnce(&Services) -> bool + Send + 'static,
         read: impl FnOnce(&Services) -> T + Clone + Send + 'static,
-    ) -> Result<T, CodecError> {
-        let on_loop = read.clone();
-        let result = self.submit_read(false, is_changing, |core| on_loop(&core.services)).await.or_else(|| {
-            let last = self.handle.shared.last_replica.get()?.lock().unwrap_or_else(PoisonError::into_inner);
-            last.has_state().then(|| read(&last))
-        });
-        result.ok_or(CodecError::NoReplica)
+    ) -> Result<T, ReadError> {
+        let (on_loop, deadline) = (read.clone(), self.deadline());
+        if let Some(result) = self.submit_read(Wait::Until(deadline), is_changing, |core| on_loop(&core.services)).await
+        {
+            return Ok(result);
+        }
+        let shared = &self.handle.shared;
+        let Some(last) = shared.last_replica.get() else {
+            return Err(if shared.clock.now() < deadline { ReadError::Left } else { ReadError::NoReplica });
+        };
+        let last = last.lock().unwrap_or_else(PoisonError::into_inner);
+        last.has_state().then(|| read(&last)).ok_or(ReadError::Left)
     }
 
     /// Reads a user's state. Returns `None` if it does not arrive, or the member has left.
@@ -103,12 +119,12 @@ impl Fleet {
         name: String,
         read: impl FnOnce(&mut Core) -> T + Send + 'static,
     ) -> Option<T> {
-        self.submit_read(true, move |services| services.has_uncommitted_commands(&name), read).await
+        self.submit_read(Wait::WhileExpected, move |services| services.has_uncommitted_commands(&name), read).await
     }
 
     async fn submit_read<T: Send + 'static>(
         &self,
-        can_fail: bool,
+        wait: Wait,
         is_changing: impl FnOnce(&Services) -> bool + Send + 'static,
         read: impl FnOnce(&mut Core) -> T + Send + 'static,
     ) -> Option<T> {
@@ -119,22 +135,8 @@ impl Fleet {
                 return run(core);
             }
             let after = core.services.delivered();
-            core.reads.waiting().push(Read { run: Box::new(run), after, caller: Some(caller), can_fail });
+            core.reads.waiting().push(Read { run: Box::new(run), after, caller: Some(caller), wait });
         });
         answer.await.ok()
-    }
-
-    /// For a read that cannot return an error, and whose empty result would mean "no such entry".
-    pub(crate) async fn or_pending<T>(&self, result: Result<T, CodecError>) -> T {
-        match result {
-            Ok(result) => return result,
-            Err(error) => self.handle.roster().config.emit(
-                Level::Warn,
-                &format!(
-                    "{error}, so a read waits until it is cancelled. try_get, try_entries and try_len fail instead"
-                ),
-            ),
-        }
-        std::future::pending().await
     }
 }

@@ -5,7 +5,7 @@ use super::task::{Blocking, StateTask, TaskState, Work};
 use crate::runtime::background::Task;
 use crate::runtime::clock::Clock;
 use crate::runtime::engine::{Core, Mailbox};
-use crate::{AsyncState, Config, Fleet, JoinError, Outcome, Refusal, Request, State, trace};
+use crate::{AsyncState, Config, Fleet, NotDone, Outcome, Refusal, Request, State, StateFault, trace};
 use bytes::Bytes;
 use std::any::Any;
 use std::fmt;
@@ -16,6 +16,36 @@ use std::sync::Arc;
 use std::task::{Context, Wake};
 use std::thread::{self, Thread};
 use tokio::sync::{mpsc, oneshot};
+
+/// Why a replicated state cannot be registered.
+#[derive(thiserror::Error)]
+#[non_exhaustive]
+pub enum StateError {
+    /// The state cannot run at this member, for example because this program cannot read what is stored.
+    #[error("the state '{state}' has stopped at this member: {fault}")]
+    #[non_exhaustive]
+    Stopped {
+        /// The state's name.
+        state: String,
+        /// The reason.
+        fault: StateFault,
+    },
+    /// This member has registered a state of this name already. Clone its handle instead.
+    #[error("the state '{0}': this member already has a state of that name")]
+    NameInUse(String),
+    /// The member has left the fleet.
+    #[error("cannot register a state: this member has left")]
+    Left,
+    /// The state's thread or task could not be started.
+    #[error("cannot start a state: {0}")]
+    Io(#[from] io::Error),
+}
+
+/// Why a state has stopped. `otherwise` is for a failure that the services do not record.
+fn stopped(core: &Core, state: String, otherwise: String) -> StateError {
+    let fault = core.services.health().stopped.into_iter().find(|(name, _)| *name == state);
+    StateError::Stopped { state, fault: fault.map_or(StateFault::Failed(otherwise), |(_, fault)| fault) }
+}
 
 /// A handle to a replicated state machine. All members apply its commands in the same order; reads use the local
 /// replica.
@@ -57,11 +87,11 @@ impl<S> fmt::Debug for Replicated<S> {
 }
 
 impl<S: Any> Replicated<S> {
-    /// Applies a command on all members. [`Outcome::Done`] contains the reply and the command's position.
+    /// Applies a command on all members, and returns its reply.
     #[track_caller]
-    pub fn command(&self, command: impl Into<Bytes>) -> impl Future<Output = Outcome> {
+    pub fn command(&self, command: impl Into<Bytes>) -> impl Future<Output = Result<Bytes, NotDone>> {
         trace::write("command", async move {
-            self.inner.fleet.request(Request::command(self.inner.name.clone(), command)).await
+            self.inner.fleet.request(Request::command(self.inner.name.clone(), command)).await.done()
         })
     }
 
@@ -70,9 +100,17 @@ impl<S: Any> Replicated<S> {
     /// It is refused with [`Refusal::Version`] until all members are present with that version. After the first such
     /// command, the state stops in older programs, so the deploy can no longer be rolled back.
     #[track_caller]
-    pub fn command_since(&self, version: u32, command: impl Into<Bytes>) -> impl Future<Output = Outcome> {
+    pub fn command_since(
+        &self,
+        version: u32,
+        command: impl Into<Bytes>,
+    ) -> impl Future<Output = Result<Bytes, NotDone>> {
         trace::write("command_since", async move {
-            self.inner.fleet.request(Request::command(self.inner.name.clone(), command).since_version(version)).await
+            self.inner
+                .fleet
+                .request(Request::command(self.inner.name.clone(), command).since_version(version))
+                .await
+                .done()
         })
     }
 
@@ -155,21 +193,14 @@ impl Fleet {
     ///
     /// # Errors
     /// The state rejects the snapshot from the other members, because they run an incompatible version.
-    pub async fn replicated<S: State>(&self, name: impl Into<String>, state: S) -> Result<Replicated<S>, JoinError> {
+    pub async fn replicated<S: State>(&self, name: impl Into<String>, state: S) -> Result<Replicated<S>, StateError> {
         let name = name.into();
-        let registered = {
-            let name = name.clone();
-            self.call(move |core| {
-                core.state_tasks.remove(&name);
-                core.services.register(&name, state)
-            })
-            .await
-        };
-        match registered {
-            Some(Ok(())) => Ok(Replicated::new(self, name)),
-            Some(Err(error)) => Err(JoinError::State(format!("the state '{name}': {error}"))),
-            None => Err(JoinError::State(format!("the state '{name}': this member has left"))),
-        }
+        let replicated = Replicated::new(self, name.clone());
+        let registered = self.call(move |core| {
+            core.state_tasks.remove(&name);
+            core.services.register(&name, state).map_err(|error| stopped(core, name, error.to_string()))
+        });
+        registered.await.ok_or(StateError::Left)?.map(|()| replicated)
     }
 
     /// Registers a [replicated](Fleet::replicated) state that may block indefinitely.
@@ -184,7 +215,7 @@ impl Fleet {
         &self,
         name: impl Into<String>,
         state: S,
-    ) -> Result<Replicated<S>, JoinError> {
+    ) -> Result<Replicated<S>, StateError> {
         self.register_blocking(name.into(), Blocking(state)).await
     }
 
@@ -192,7 +223,7 @@ impl Fleet {
         &self,
         name: String,
         state: impl TaskState,
-    ) -> Result<Replicated<S>, JoinError> {
+    ) -> Result<Replicated<S>, StateError> {
         // A simulation has no threads.
         let start = if matches!(self.handle.shared.clock, Clock::System) { in_thread } else { in_task };
         self.register_task(name, state, start).await
@@ -207,7 +238,7 @@ impl Fleet {
         &self,
         name: impl Into<String>,
         state: S,
-    ) -> Result<Replicated<S>, JoinError> {
+    ) -> Result<Replicated<S>, StateError> {
         self.register_task(name.into(), state, in_task).await
     }
 
@@ -216,7 +247,7 @@ impl Fleet {
         name: String,
         state: impl TaskState,
         start: fn(Task) -> io::Result<()>,
-    ) -> Result<Replicated<S>, JoinError> {
+    ) -> Result<Replicated<S>, StateError> {
         let replicated = Replicated::new(self, name.clone());
         let ((sender, work), me, mailbox) =
             (mpsc::unbounded_channel(), Config::number(self.name()), Mailbox::clone(&self.handle));
@@ -226,18 +257,19 @@ impl Fleet {
             let is_new = core.services.register_apart(&name) && core.state_tasks.insert(name.clone(), queue).is_none();
             is_new.then(|| look(core, &name, |_: &S| ()))
         });
-        let reason = match registered.await {
-            Some(Some(caught_up)) => match caught_up.await {
+        let is_new = match registered.await.ok_or(StateError::Left)? {
+            Some(caught_up) => match caught_up.await {
                 Ok(Some(())) => return Ok(replicated),
-                _ => "it has panicked",
+                _ => true,
             },
-            Some(None) => "this member already has a state of that name",
-            None => "this member has left",
+            None => false,
         };
-        if let Some(stopped) = replicated.stopped().await {
-            return Err(JoinError::State(stopped.to_string()));
-        }
-        Err(JoinError::State(format!("the state '{}': {reason}", replicated.inner.name)))
+        let name = replicated.name().to_owned();
+        let error = self.call(move |core| match core.services.ensure_running(&name) {
+            Ok(()) if !is_new => StateError::NameInUse(name),
+            _ => stopped(core, name, "it has panicked".to_owned()),
+        });
+        Err(error.await.unwrap_or(StateError::Left))
     }
 
     /// A read barrier: waits until the local replicas have every change committed before the call.

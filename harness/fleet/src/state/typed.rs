@@ -5,7 +5,9 @@ use crate::codec::{
     Schema, decode_lossless, decode_reply, encode, encode_any_format, encode_unchecked, mix, result, undecodable,
 };
 use crate::runtime::clock::Clock;
-use crate::{Bytes, CodecError, Context, Fleet, JoinError, Outcome, Refusal, Replicated, Request, RequestError, trace};
+use crate::{
+    Bytes, CodecError, Context, Fleet, Outcome, Refusal, Replicated, Request, RequestError, StateError, trace,
+};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::any::Any;
@@ -293,7 +295,7 @@ impl Fleet {
         &self,
         name: &str,
         initial: S,
-    ) -> impl Future<Output = Result<TypedState<S>, JoinError>> {
+    ) -> impl Future<Output = Result<TypedState<S>, StateError>> {
         trace::plain("state", async move {
             let machine = Machine::new(initial, RetainedKeys::default(), self.handle.shared.clock.clone());
             let raw = self.register_blocking(format!("typed/{name}"), machine).await?;

@@ -127,10 +127,10 @@ pub enum Trouble {
         /// The state file.
         file: PathBuf,
     },
-    /// The pods that are here have no state, and absent ones with lower ordinals may be running a smaller fleet.
+    /// The members that are here have no state, and absent ones may be running the fleet already, or hold its data.
     #[non_exhaustive]
     NotBootstrapped {
-        /// Those pods.
+        /// The absent members.
         awaited: Vec<String>,
     },
     /// Of more than three voters, so many are missing that one more restart would stop the fleet.
@@ -156,8 +156,8 @@ impl fmt::Display for Trouble {
             }
             Self::NotBootstrapped { awaited } => write!(
                 f,
-                "no pod here has a state, and {} may be running the fleet already. Start the missing pods; if they are \
-                 lost for good, call go_on_without_majority",
+                "{} may be running the fleet already, or hold its data. Start the missing members; if they are lost \
+                 for good, call go_on_without_majority",
                 awaited.join(", ")
             ),
             Self::BareMajority { missing } => write!(

@@ -26,12 +26,10 @@ pub struct View {
     pub can_act: bool,
     /// The quorum status in detail.
     pub standing: Primary,
-    /// The members that must join once before writes are accepted; normally none.
+    /// The members that were being added or removed when half of the directories were lost; normally none. The fleet
+    /// waits for them. At its first start it reports [`Trouble::NotBootstrapped`] instead.
     ///
-    /// Most members are new or have lost their state directories, and these may hold newer data. Leader election and
-    /// events already work. If they will never join, call [`Fleet::go_on_without_majority`].
-    ///
-    /// Without quorum, these are the members that were being added or removed when half of the directories were lost.
+    /// With quorum, members of release 0.6.0 have started without these, and refuse writes until they have joined.
     pub awaited: Vec<String>,
     /// Configuration mismatches. All members need the same [`Config`](crate::Config), except for name and directory.
     /// Members with bad network paths are listed as [`Difference::Excluded`].
@@ -74,11 +72,13 @@ impl fmt::Display for View {
                     "they cannot act: at least half of the state directories are damaged or empty, and the vote of {} \
                      was being changed, so the fleet may have gone on with other voters. Mount missing volumes, and \
                      start all other members that have a state. If one of those does not join, stop the members that \
-                     were removed, and restart the rest with the current list and Config::existing_fleet. Only if no \
-                     absent member has a state, keep these running and accept a possible loss with \
-                     go_on_without_majority",
+                     were removed, and restart the rest with the current list. Only if no absent member has a state, \
+                     keep these running and accept a possible loss with go_on_without_majority",
                     self.awaited.join(", ")
                 )?,
+                Primary::NoMemory { .. } if self.troubles.iter().any(is_bootstrap) => {
+                    f.write_str("they cannot act: none of them has a state")?;
+                }
                 Primary::NoMemory { remember, needed } => write!(
                     f,
                     "they cannot act: {needed} members that remember the state are needed, and {remember} of them are \
@@ -104,6 +104,10 @@ impl fmt::Display for View {
         self.troubles.iter().try_for_each(|trouble| write!(f, "; {trouble}"))?;
         self.waits.iter().try_for_each(|why| write!(f, "; {why}"))
     }
+}
+
+fn is_bootstrap(trouble: &Trouble) -> bool {
+    matches!(trouble, Trouble::NotBootstrapped { .. })
 }
 
 /// Names the [`Config`](crate::Config) setting behind a mismatch.
@@ -184,6 +188,7 @@ impl Shared {
 
 /// A stream of views, from [`Fleet::views`].
 #[derive(Clone, Debug)]
+#[must_use = "it does nothing until `next`"]
 pub struct Views {
     views: watch::Receiver<Option<services::View>>,
     differences: watch::Receiver<Vec<Difference>>,

@@ -1,19 +1,22 @@
 //! An encrypted TCP connection to a member, authenticated with the fleet's secret. [SV-17.6]
 //!
 //! ```text
-//! both sides   "mfd", the format (1), 32 random bytes
+//! both sides   "mfd", the format (1), 32 bytes that look random
 //! then frames  length (u32, big endian), sealed: kind (u8), content
 //! ```
 //!
 //! Each direction has its own key, derived with HKDF-SHA-256 from the secret, the fleet's name and both handshake
 //! messages. Frames are sealed with AES-256-GCM-SIV, which tolerates nonce reuse after a VM snapshot rollback. The
 //! nonce is the frame number, so frames cannot be replayed, dropped or moved to another connection.
+//!
+//! A process with a namespace replaces the last 16 of the 32 bytes by two tags of the first 16. One says that it has a
+//! namespace, and the other says which. To release 0.6.0, these are random bytes.
 
 use crate::Config;
 use bytes::Bytes;
 use harness_drive::transport::random;
 use hkdf::Hkdf;
-use sha2::Sha256;
+use sha2::{Digest, Sha256};
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -126,15 +129,40 @@ impl Writer {
     }
 }
 
+/// The tag of a namespace in a handshake message. That of the empty name marks a message with tags.
+fn tag(message: &[u8; 36], namespace: &str) -> [u8; 8] {
+    let digest = Sha256::new().chain_update(&message[..20]).chain_update(namespace).finalize();
+    std::array::from_fn(|index| digest[index])
+}
+
+fn greeting(random: [u8; 32], namespace: Option<&str>) -> [u8; 36] {
+    let mut message = [0; 36];
+    message[..4].copy_from_slice(MAGIC);
+    message[4..].copy_from_slice(&random);
+    if let Some(namespace) = namespace {
+        let tags = [tag(&message, ""), tag(&message, namespace)];
+        message[20..].copy_from_slice(tags.as_flattened());
+    }
+    message
+}
+
+/// Whether a handshake message is from another namespace than `own`.
+fn is_foreign(message: &[u8; 36], own: Option<&str>) -> bool {
+    own.is_some_and(|own| message[20..28] == tag(message, "") && message[28..] != tag(message, own))
+}
+
 /// Performs the handshake on a new connection.
 pub(crate) async fn handshake(mut stream: TcpStream, config: &Config) -> io::Result<(Reader, Writer)> {
     stream.set_nodelay(true)?;
-    let (own, mut other) = ([&MAGIC[..], &random()?].concat(), [0; 36]);
+    let (own, mut other) = (greeting(random()?, config.namespace.as_deref()), [0; 36]);
     stream.write_all(&own).await?;
     stream.read_exact(&mut other).await?;
     // A reflected handshake would give both directions the same key.
     if !other.starts_with(MAGIC) || own == other {
         return Err(protocol_error());
+    }
+    if is_foreign(&other, config.namespace.as_deref()) {
+        return Err(io::Error::other("it is in another namespace"));
     }
     let (reader, writer) = stream.into_split();
     Ok((Half::new(reader, config, &other, &own), Half::new(writer, config, &own, &other)))
@@ -153,6 +181,13 @@ pub(crate) async fn connect(at: SocketAddr, config: &Config) -> io::Result<(Stri
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_peer_is_foreign_only_if_both_have_a_namespace_and_these_differ() {
+        let all = [None, Some("production"), Some("staging")];
+        let foreign = all.map(|theirs| all.map(|own| is_foreign(&greeting([7; 32], theirs), own)));
+        assert_eq!(foreign, [[false; 3], [false, false, true], [false, true, false]]);
+    }
 
     #[test]
     fn frames_are_read_as_they_were_written() {

@@ -28,8 +28,8 @@ pub(super) fn open(config: &Config) -> Result<Handle, JoinError> {
     let mut settings = crate::services_config(config);
     (settings.read_only, settings.recall) = (true, 0);
     let identity = services::Identity::new(Config::number(&config.name), 0);
-    let mut services =
-        Services::new(settings, identity, clock::now()).map_err(|error| JoinError::State(error.to_string()))?;
+    let mut services = Services::new(settings, identity, clock::now())
+        .map_err(|error| crate::ConfigError::Engine(error.to_string()))?;
     services.watch(Roster::prefix(), None);
     let roster = Roster::new(config, BTreeMap::new(), &services)?;
     let (mut core, shared) = Core::new(services, roster, Clock::System);

@@ -1,3 +1,5 @@
-//! Fleets in virtual time.
+//! Fleets in virtual time, and on loopback.
 
 mod life_cycles;
+mod loops;
+mod neighbours;

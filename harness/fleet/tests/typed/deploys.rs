@@ -68,7 +68,7 @@ impl<S: StateMachine<Command = u8> + Default> Program<S> {
             world.pause(pause).await;
             world.run(self.0.command(&10)).await.unwrap();
             for raw in &self.1 {
-                world.run(raw.command("")).await.done().unwrap();
+                world.run(raw.command("")).await.unwrap();
             }
         }
     }
@@ -138,7 +138,7 @@ async fn another_initial_value_changes_no_state_whose_first_snapshot_is_missing(
     world.run(old.command(&1)).await.unwrap();
     // The member that runs this one is killed before the other has asked for its snapshot.
     let raw = world.run(world.fleet(0).replicated("raw", Raw { sum: 100, ..Raw::default() })).await.unwrap();
-    world.run(raw.command("")).await.done().unwrap();
+    world.run(raw.command("")).await.unwrap();
     (0..2).for_each(|i| world.start(i, 0));
     let raw = world.run(world.fleet(1).replicated("raw", Raw::default())).await.unwrap();
     let new = world.run(world.fleet(1).state("odd", Odd::default())).await.unwrap();

@@ -367,23 +367,20 @@ async fn a_late_report_breaks_a_tie() {
 }
 
 #[tokio::test]
-async fn reads_fail_or_warn_on_a_member_that_left_without_a_replica() {
+async fn reads_without_a_replica_fail_after_the_timeout_or_when_the_member_leaves() {
     let [own, silent] = [(); 2].map(|()| UdpSocket::bind("127.0.0.1:0").unwrap());
     let members = [("n1", &own), ("n2", &silent)].map(|(name, it)| (name, it.local_addr().unwrap().to_string()));
     drop(own);
-    let (sender, mut lines) = tokio::sync::mpsc::unbounded_channel();
-    let config = Config::new("n1").members(members).in_memory().log(move |line| _ = sender.send(line.to_owned()));
+    let config = Config::new("n1").members(members).in_memory().patience(Duration::from_millis(200));
     let fleet = Fleet::join(config).await.unwrap();
     let (map, jobs) = (fleet.map("it").typed::<u8>(), fleet.jobs::<u8>("it", Retry::new(1, Duration::ZERO)));
-    let (one, all, count, ()) = tokio::join!(map.get("key"), map.try_entries(""), jobs.try_len(), fleet.leave());
-    for error in [one.err(), all.err(), count.err()] {
-        assert_eq!(error, Some(harness_fleet::CodecError::NoReplica));
-    }
-    let warning = async { while !lines.recv().await.unwrap().contains("try_entries") {} };
-    tokio::select! {
-        entries = map.entries("") => panic!("{entries:?}"),
-        result = tokio::time::timeout(Duration::from_secs(60), warning) => result.unwrap(),
-    }
+    let errors = async || {
+        let (one, all, count) = tokio::join!(map.get("key"), map.entries(""), jobs.len());
+        [one.unwrap_err(), all.unwrap_err(), count.unwrap_err()]
+    };
+    assert_eq!(errors().await, [const { harness_fleet::ReadError::NoReplica }; 3]);
+    fleet.leave().await;
+    assert_eq!(errors().await, [const { harness_fleet::ReadError::Left }; 3]);
 }
 
 #[tokio::test]
@@ -447,7 +444,7 @@ async fn a_read_that_panics_affects_only_its_caller() {
     let (plain, slow) = (fleet.replicated("plain", Raw).await, fleet.replicated_slow("slow", Raw).await);
     for raw in [plain, slow, fleet.replicated_async("async", Raw).await].map(Result::unwrap) {
         assert_panics!(raw: read, read_current);
-        raw.command("").await.done().unwrap();
+        raw.command("").await.unwrap();
     }
     assert!(fleet.health().await.live);
 }

@@ -71,7 +71,7 @@ fn entry_lines(services: &Services) -> Vec<String> {
 
 async fn assert_entries(fleet: &Fleet, release: &str) {
     // The sessions of the recording end, and take their entries with them.
-    until(async || fleet.map("map").get("here").await.is_none()).await;
+    until(async || fleet.map("map").get("here").await.unwrap().is_none()).await;
     let (found, recorded) = (fleet.look(entry_lines).await.unwrap(), recorded(release, "entries.txt"));
     // Running members write their reports again.
     let is_report = |line: &str| line.starts_with(r"\x00report") || line.starts_with(r"\x00sender");
@@ -82,7 +82,7 @@ async fn assert_entries(fleet: &Fleet, release: &str) {
     let expected: Vec<_> = recorded.lines().filter(of_user).collect();
     assert_eq!(Vec::from_iter(found.iter().map(String::as_str).filter(of_user)), expected);
 
-    let orders = fleet.map("orders").typed::<Order>().entries("").await;
+    let orders = fleet.map("orders").typed::<Order>().entries("").await.unwrap();
     let orders: Vec<_> = orders.into_iter().map(|(key, entry)| (key, entry.unwrap().value)).collect();
     assert_eq!(orders, [1, 2, 7].map(|n| (n.to_string(), order(n))));
     let limits = fleet.limits().await.unwrap();
@@ -109,7 +109,7 @@ async fn assert_jobs(fleet: &Fleet) {
     for key in ["done", "waiting"] {
         orders.send_once(key, &order(99)).await.unwrap();
     }
-    assert_eq!(orders.len().await, 4);
+    assert_eq!(orders.len().await.unwrap(), 4);
     let dead = orders.dead_letters(10).await.unwrap();
     let dead: Vec<_> = dead.iter().map(|letter| (letter.job().unwrap(), letter.attempts(), letter.reason())).collect();
     assert_eq!(dead, [(order(11), 2, "out of stock")]);
@@ -121,7 +121,7 @@ async fn assert_jobs(fleet: &Fleet) {
         attempt.done().await.unwrap();
     }
     assert_eq!(Vec::from_iter(attempts.into_values()), [(order(13), 2), (order(14), 2), (order(15), 1)]);
-    assert_eq!(orders.len().await, 1);
+    assert_eq!(orders.len().await.unwrap(), 1);
     assert!(timeout(Duration::from_millis(200), orders.next()).await.is_err(), "order 12 waits for its retry");
 }
 

@@ -1,7 +1,7 @@
 //! Calls end within the request timeout, and idempotency keys outlive it.
 
 use crate::stepped::World;
-use harness_fleet::{AsyncState, Bytes, Context, Outcome, Refusal, Request, RequestError, Snapshot};
+use harness_fleet::{AsyncState, Bytes, Context, NotDone, Refusal, Request, RequestError, Snapshot};
 use harness_fleet::{StateMachine, Trouble};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -38,7 +38,7 @@ async fn a_state_that_hangs_or_replays_is_not_ready_and_its_calls_time_out() {
     let state = world.run(world.fleet(0).replicated_async("it", Gated(gate.clone()))).await.unwrap();
     let begun = world.now;
     let results = world.run(async { tokio::join!(state.command(""), state.read_current(|_| ())) }).await;
-    assert_eq!((results, (world.now - begun).as_secs()), ((Outcome::Unknown, Err(Refusal::TimedOut)), 30));
+    assert_eq!((results, (world.now - begun).as_secs()), ((Err(NotDone::Unknown), Err(Refusal::TimedOut)), 30));
     assert_lags(&mut world, false).await;
     world.run(world.fleet(0).leave()).await;
 

@@ -14,7 +14,7 @@ fn typed_values_and_commands() {
         }
 
         fleet.map("map").typed().put("key", &Order::Tea { cups: 2 }).await.unwrap();
-        assert_eq!(fleet.map("map").get("key").await.unwrap().value, b"\x01\xa1cTea\xa1dcups\x02"[..]);
+        assert_eq!(fleet.map("map").get("key").await.unwrap().unwrap().value, b"\x01\xa1cTea\xa1dcups\x02"[..]);
         let log = fleet.state("log", Log::default()).await.unwrap();
         let reply = fleet.request(Request::command("typed/log", "\x01\x01\x01\0\0\0k\x01\x07")).await;
         assert_eq!(reply.done().unwrap(), "\x01\0");
@@ -44,7 +44,7 @@ fn jobs() {
         let queue = fleet.jobs::<u32>("q", Retry::new(3, SECONDS(1)));
         queue.send_once("key", &3).await.unwrap();
         let attempt = queue.next().await.unwrap();
-        assert_eq!((attempt.job(), attempt.number(), queue.len().await), (Ok(2), 3, 2));
+        assert_eq!((attempt.job(), attempt.number(), queue.len().await.unwrap()), (Ok(2), 3, 2));
         attempt.fail("no").await.unwrap();
         let dead = fleet.look(move |services| services.get(key('d', 2).as_bytes()).cloned()).await;
         assert_eq!(dead.flatten().unwrap().value, "\x01\x03\0\0\0\0\x02\0\0\0no");

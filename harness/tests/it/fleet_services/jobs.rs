@@ -41,7 +41,7 @@ async fn program(fleet: Fleet, seen: Arc<History<Seen>>, bug: Option<Bug>) {
         loop {
             if let Ok(dead) = queue.dead_letters(usize::MAX).await {
                 let dead = dead.iter().map(|letter| (letter.job().unwrap(), letter.attempts())).collect();
-                let left = queue.len().await;
+                let left = queue.len().await.unwrap();
                 seen.with(|seen| (seen.dead, seen.left) = (dead, left));
             }
             pause(2000).await;

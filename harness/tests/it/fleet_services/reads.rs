@@ -1,6 +1,7 @@
 //! Reads show only committed data, and never mistake a missing replica for an empty one.
 
 use super::*;
+use harness::fleet::ReadError;
 
 #[derive(Default)]
 struct Seen {
@@ -13,7 +14,7 @@ struct Seen {
 async fn program(fleet: Fleet, seen: Arc<History<Seen>>, trusts_unknown: bool) {
     let (map, log) = (fleet.map("numbers").typed::<u32>(), fleet.state("log", Log::default()).await.unwrap());
     let show = |kind, numbers: Vec<u32>| seen.with(|seen| seen.shown.entry(kind).or_default().extend(numbers));
-    let entries = async || map.entries("").await.into_iter().map(|(_, entry)| entry.unwrap().value).collect();
+    let entries = async || map.entries("").await.unwrap().into_iter().map(|(_, entry)| entry.unwrap().value).collect();
     let watch = async {
         let mut watch = map.watch("").await;
         while let Some(change) = watch.next().await {
@@ -79,9 +80,9 @@ fn a_read_of_a_lost_write_is_found() {
     assert_found(with_lost_writes(numbers(true)), "aborted reads");
 }
 
-/// One empty member has no quorum. Two have one, for locks only.
+/// One empty member has no quorum, and two wait for the third.
 #[test]
-fn members_without_a_replica_wait() {
+fn reads_without_a_replica_fail_after_the_request_timeout() {
     let program = |fleet: Fleet, reads: Arc<History<u32>>| async move {
         let (map, jobs) = (fleet.map("blocked").typed::<bool>(), fleet.jobs::<u32>("mails", Retry::new(1, SECONDS(1))));
         if reads.now() < SECONDS(5) {
@@ -89,12 +90,17 @@ fn members_without_a_replica_wait() {
             jobs.send(&1).await.unwrap();
         }
         let (one, all, is_empty) = tokio::join!(map.get("alice"), map.entries(""), jobs.is_empty());
-        assert!(one.unwrap().is_some() && all.len() == 1 && !is_empty);
+        if reads.now() < SECONDS(6) {
+            assert!(one.unwrap().is_some() && all.unwrap().len() == 1 && !is_empty.unwrap());
+        } else {
+            assert_eq!([one.err(), all.err(), is_empty.err()], [const { Some(ReadError::NoReplica) }; 3]);
+            assert!(reads.now() >= SECONDS(38));
+        }
         reads.with(|reads| *reads += 1);
         std::future::pending().await
     };
     for empty in [&NODES[..1], &NODES[..2]] {
-        let mut test = fleet_of(program, |reads| assert_eq!(*reads, 3));
+        let mut test = fleet_of(program, move |reads| assert_eq!(*reads as usize, 3 + empty.len()));
         test = NODES.into_iter().fold(test, |test, node| test.at(SECONDS(6), Event::Crash(node.into())));
         for node in empty {
             test = test.at(SECONDS(7), Event::Erase((*node).into())).at(SECONDS(8), Event::Boot((*node).into()));

@@ -12,7 +12,7 @@ fn a_transaction_over_two_maps_is_atomic_and_its_entry_expires() {
             close.on(&paid).if_absent("b").put_for("b", &"yes".into(), SECONDS(2)).commit()
         };
         assert_eq!(pay(old).await, Err(Refusal::Changed { key: "a".into() }.into()));
-        assert_eq!((open.entries("").await.len(), paid.entries("").await.len()), (1, 0));
+        assert_eq!((open.entries("").await.unwrap().len(), paid.entries("").await.unwrap().len()), (1, 0));
         let version = pay(new).await.unwrap();
         pause(1500).await;
         assert_eq!((open.get("a").await, paid.get("b").await.unwrap().unwrap().version), (Ok(None), version));

@@ -1,7 +1,7 @@
 //! n3 runs a program with older types. It reads what was written or gets an error, and never has a state of its own.
 
 use super::*;
-use harness::fleet::CodecError;
+use harness::fleet::{CodecError, ReadError};
 use serde::de::DeserializeOwned;
 use std::marker::PhantomData;
 
@@ -83,7 +83,9 @@ async fn old_program<A: Amount>(fleet: Fleet, seen: Arc<History<Seen>>) {
     loop {
         match fleet.map("map").typed::<u8>().get("key").await {
             Ok(entry) => assert!(entry.is_none_or(|entry| entry.value == 7)),
-            Err(error) => seen.with(|seen| seen.undecodable = matches!(error, CodecError::Decode { .. })),
+            Err(error) => {
+                seen.with(|seen| seen.undecodable = matches!(error, ReadError::Codec(CodecError::Decode { .. })))
+            }
         }
         if let Ok(sum) = &sum {
             let read = sum.read_current(|sum| (sum.0, sum.1)).await;
@@ -129,8 +131,8 @@ fn bytes_of_other_types_are_errors() {
         let (raw, typed) = (fleet.map("map"), fleet.map("map").typed::<Tree>());
         let (deep, long) = ([&[1][..], &[0x81; 100_000]].concat(), [&[1, 0x9b][..], &[0x7f; 8]].concat());
         for bytes in [vec![], vec![1], vec![2, 0x80], vec![1, 0x80, 0], deep, long] {
-            raw.put("key", bytes).await.done().unwrap();
-            std::assert_matches!(typed.get("key").await, Err(CodecError::Decode { .. }));
+            raw.put("key", bytes).await.unwrap();
+            std::assert_matches!(typed.get("key").await, Err(ReadError::Codec(CodecError::Decode { .. })));
         }
         let unreadable = (0..300).fold(Tree(Vec::new()), |tree, _| Tree(vec![tree]));
         std::assert_matches!(typed.put("key", &unreadable).await, Err(RequestError::Codec(CodecError::Encode { .. })));

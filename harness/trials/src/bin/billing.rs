@@ -4,7 +4,7 @@
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::{Router, routing::get};
-use harness_fleet::{Config, Fleet, NotDone, Token};
+use harness_fleet::{Config, Fleet, RequestError, Token};
 use metrics_exporter_prometheus::PrometheusBuilder;
 use std::time::Duration;
 use tokio::net::TcpListener;
@@ -59,13 +59,13 @@ async fn bill(fleet: Fleet, stop: impl Future<Output = ()>) {
     }
 }
 
-async fn invoice(fleet: &Fleet, token: Token) -> Result<(), NotDone> {
+async fn invoice(fleet: &Fleet, token: Token) -> Result<(), RequestError> {
     let numbers = fleet.map("numbers");
-    let last = numbers.get("last").await;
+    let last = numbers.get("last").await?;
     let number = 1 + last.as_ref().and_then(|last| str::from_utf8(&last.value).ok()?.parse().ok()).unwrap_or(0_u64);
     match last {
-        Some(last) => numbers.replace("last", last.version, number.to_string()).await.done()?,
-        None => numbers.insert("last", number.to_string()).await.done()?,
+        Some(last) => numbers.replace("last", last.version, number.to_string()).await?,
+        None => numbers.insert("last", number.to_string()).await?,
     };
     // A database would get the token with the invoice.
     tracing::info!(number, fence = token.as_i64(), "invoice");
@@ -74,7 +74,10 @@ async fn invoice(fleet: &Fleet, token: Token) -> Result<(), NotDone> {
 
 async fn last(State(fleet): State<Fleet>) -> (StatusCode, String) {
     match fleet.map("numbers").current().await {
-        Ok(numbers) => answer(true, numbers.get("last").await.map_or("0".into(), |last| last.value).escape_ascii()),
+        Ok(numbers) => match numbers.get("last").await {
+            Ok(last) => answer(true, last.map_or("0".into(), |last| last.value).escape_ascii()),
+            Err(error) => answer(false, error),
+        },
         Err(refusal) => answer(false, fleet.explain(refusal).await),
     }
 }

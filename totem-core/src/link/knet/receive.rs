@@ -51,7 +51,7 @@ impl Knet {
             self.warn_unreadable(now, from, "has a cipher that is no longer supported: upgrade it to 0.6.0 first");
             return true;
         }
-        if self.handle_contact(now, from, envelope.as_ref(), &clear) {
+        if self.handle_contact(now, from, envelope.as_ref(), &clear) || self.query_foreign(now, from) {
             return false;
         }
         self.handle_packet(now, socket, from, envelope, clear, slot);

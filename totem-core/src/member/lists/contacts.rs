@@ -2,6 +2,8 @@
 
 use super::{Lists, Member};
 use crate::link::{Contacts, Knet};
+use crate::wire::NodeId;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 /// How often a missing host is looked for where other members list it.
@@ -11,6 +13,12 @@ impl Lists {
     /// The processes that this member has heard; `None` unless its links exchange introductions.
     pub fn contacts(&self) -> Option<&Contacts> {
         self.contacts.as_ref()
+    }
+
+    /// Whether another member that can be reached lists a node at these addresses.
+    pub fn is_listed_at(&self, node: NodeId, at: &[SocketAddr]) -> bool {
+        let lists = self.others.iter().filter(|(_, other)| other.here).filter_map(|(id, _)| self.nodes(*id));
+        lists.filter_map(|nodes| nodes.get(&node)).any(|listed| listed.addresses.values().eq(at))
     }
 }
 

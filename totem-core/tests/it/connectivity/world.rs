@@ -142,7 +142,7 @@ impl World {
         member.heed(signs);
         let process = if setup.purpose == Use::Fleet {
             let mut config = services::Config::new((0..setup.nodes).map(id).collect::<Vec<_>>());
-            (config.timing, config.short_way) = (timing, true);
+            (config.timing, config.short_way, config.recovery) = (timing, true, services::Recovery::Present);
             Process::Fleet(
                 Ensemble::new(member, config, services::Identity::new(id(at), ring_sequence), now).unwrap().into(),
             )

@@ -14,10 +14,14 @@ fn addresses(machine: u32) -> Vec<SocketAddr> {
 
 /// Starts a process that claims the addresses of the machine `at`.
 fn start(net: &mut Net, machine: u32, at: u32, key: u8) {
+    start_in("", net, machine, at, key);
+}
+
+fn start_in(namespace: &str, net: &mut Net, machine: u32, at: u32, key: u8) {
     net.starts += 1;
     let mut knet = links(config(2, machine % COPY, "passive"), Key::Own(key), net.starts, net.now());
     let mut own = Introduction::default();
-    own.addresses = addresses(at);
+    (own.addresses, own.namespace) = (addresses(at), namespace.to_owned());
     knet.set_introduction(net.now(), own);
     net.nodes.insert(machine, knet);
     net.run(seconds(3));
@@ -45,6 +49,23 @@ fn a_host_moves_only_when_its_old_address_is_silent() {
     net.nodes.remove(&2);
     net.run(seconds(2));
     assert_eq!(verified(&mut net), Some(addresses(MOVED)));
+}
+
+#[test]
+fn hosts_that_list_each_other_have_no_link_while_their_namespaces_differ() {
+    let mut net = Net::new(0, "passive", Key::Own(7));
+    net.moved = true;
+    start_in("production", &mut net, 1, 1, 7);
+    for (namespace, is_linked) in [("staging", false), ("production", true), ("staging", false), ("", true)] {
+        net.nodes.remove(&2);
+        net.run(seconds(10));
+        start_in(namespace, &mut net, 2, 2, 7);
+        for _ in 0..10 {
+            let links = [(1, 2), (2, 1)].map(|(from, to)| net.nodes[&from].is_reachable(NodeId(to)));
+            assert_eq!(links, [is_linked; 2], "{namespace}");
+            net.run(seconds(1));
+        }
+    }
 }
 
 #[test]

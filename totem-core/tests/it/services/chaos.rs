@@ -4,7 +4,7 @@ use super::world::{Tally, World};
 use rand::RngExt;
 use std::time::Duration;
 use testnet::{Driver, ms};
-use totem_core::services::{Batch, Recovery, Request, Standing, Timing};
+use totem_core::services::{Batch, BootstrapRule, Recovery, Request, Standing, Timing};
 
 /// What a run was.
 #[derive(Default, Debug)]
@@ -27,6 +27,7 @@ pub(crate) fn run(seed: u64) -> Report {
         config.timing = if choice.is_multiple_of(2) { Timing::brief(timers) } else { Timing::steady(timers) };
         config.durable = choice / 2 % 2 == 1;
         config.recovery = if choice / 4 % 4 == 3 { Recovery::Present } else { Recovery::Remember };
+        config.bootstrap = if seed % 11 < 5 { BootstrapRule::Majority } else { BootstrapRule::AllVoters };
         config.patience = ms(3000);
         config.check_interval = Some(ms(1000));
         config.transfer = 4096;

@@ -101,8 +101,6 @@ fn judge(world: &mut World, kinds: [Directory; 3], before: &[Files; 3]) -> Resul
         Some(Primary::NoMajority { .. } | Primary::NoMemory { .. } | Primary::Damaged { .. } | Primary::Foreign) => {
             Ok("refused")
         }
-        // The view is provisional, and names the member that it awaits.
-        Some(Primary::Yes) if running.len() == 2 && running.iter().all(|&i| kinds[i] == Empty) => Ok("refused"),
         _ => Err("it stops without a reason"),
     }
 }

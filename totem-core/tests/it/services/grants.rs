@@ -6,7 +6,7 @@ use super::{held, put, sweep_with, until_held};
 use rand::RngExt;
 use std::time::Duration;
 use testnet::{Driver, ms};
-use totem_core::services::{LocalLease, Primary, Recovery, Request, RequestId, Standing, Timing};
+use totem_core::services::{BootstrapRule, LocalLease, Primary, Recovery, Request, RequestId, Standing, Timing};
 
 /// Long enough to outlast several membership changes.
 const LEASE: Duration = Duration::from_secs(15);
@@ -233,6 +233,7 @@ fn an_interrupted_bootstrap_still_waits_for_forgotten_holders() {
 #[test]
 fn the_latest_provisional_state_wins() {
     let mut world = world(7, 3, true);
+    world.config.bootstrap = BootstrapRule::Majority;
     (0..2).for_each(|i| world.start(i));
     for _ in 0..10 {
         let request = acquire(&mut world, 0);
@@ -252,7 +253,8 @@ fn a_forgotten_holder_with_a_longer_lease_is_outwaited() {
     for is_together in [false, true] {
         let mut world = running(8, false);
         acquire(&mut world, 0);
-        world.config.timing = Timing::new(ms(2000));
+        // By the default rule, two members that restart together wait for the holder.
+        (world.config.timing, world.config.bootstrap) = (Timing::new(ms(2000)), BootstrapRule::Majority);
         restart(&mut world, 1);
         world.settle(LEASE);
         if is_together {

@@ -22,7 +22,7 @@ use std::time::Duration;
 use testnet::{Driver, ms};
 use totem_core::config::Timers;
 use totem_core::link::Lapse;
-use totem_core::services::{Batch, Recovery, Request, RequestId, Standing, Timing};
+use totem_core::services::{Batch, BootstrapRule, Recovery, Request, RequestId, Standing, Timing};
 use world::{World, id};
 
 fn healthy(seed: u64, nodes: usize) -> World {
@@ -363,11 +363,11 @@ fn a_durable_state_survives_a_power_failure() {
     }
 }
 
-/// Three members with disks, of which the first two have started.
+/// Three members with disks, of which the first two have started. A majority bootstraps, as in release 0.6.0.
 fn two_of_three(seed: u64) -> World {
     let mut world = World::new(seed, 3, 1000, |config, timers| {
         config.timing = Timing::brief(timers);
-        (config.durable, config.recovery) = (true, Recovery::Remember);
+        (config.durable, config.recovery, config.bootstrap) = (true, Recovery::Remember, BootstrapRule::Majority);
     });
     world.checker.nodes = 3;
     (0..2).for_each(|i| world.start(i));
@@ -381,6 +381,36 @@ fn put(world: &mut World, i: usize, key: &'static str) {
 
 fn has(world: &World, i: usize, key: &str) -> bool {
     world.services(i).unwrap().get(key.as_bytes()).is_some()
+}
+
+/// The other member has the default rule too, or acts like one of release 0.6.0.
+#[test]
+fn empty_members_grant_nothing_until_all_are_present_or_somebody_decides() {
+    let others = [BootstrapRule::AllVoters, BootstrapRule::Majority];
+    for (other, careful, durable) in others.iter().flat_map(|it| [(it, 0, true), (it, 1, true), (it, 1, false)]) {
+        for is_forced in [false, true] {
+            let mut world = World::new(11, 3, 1000, |config, timers| {
+                (config.timing, config.durable) = (Timing::brief(timers), durable);
+                config.recovery = if durable { Recovery::Remember } else { Recovery::Present };
+            });
+            world.checker.nodes = 3;
+            world.start(careful);
+            world.config.bootstrap = other.clone();
+            world.start(1 - careful);
+            let lock = world.request(0, Request::lock("one")).unwrap();
+            world.run(ms(8000));
+            std::assert_matches!(world.services(0).unwrap().standing(world.clock(0), lock), Standing::Waiting);
+            assert!((0..2).all(|i| !world.services(i).unwrap().is_primary()));
+            assert_eq!(world.services(careful).unwrap().awaited_for_bootstrap().len(), 1);
+            let now = world.clock(0);
+            if is_forced {
+                world.with(0, |services| services.found(now))
+            } else {
+                world.start(2)
+            }
+            until_held(&mut world, 0, lock);
+        }
+    }
 }
 
 /// The third machine is not there yet: locks work, and nothing is kept. When it comes, the holder goes on.

@@ -7,7 +7,7 @@ use super::{has, put, sweep_with, until_held};
 use rand::RngExt;
 use std::sync::OnceLock;
 use testnet::{Driver, ms};
-use totem_core::services::{Batch, Primary, Recovery, Request, Restored, Standing, Timing};
+use totem_core::services::{Batch, BootstrapRule, Primary, Recovery, Request, Restored, Standing, Timing};
 
 /// Members with empty disks, none of which runs.
 pub(super) fn with_disks(seed: u64, nodes: usize) -> World {
@@ -286,26 +286,26 @@ fn entries_expire_after_all_members_have_restarted() {
 
 #[test]
 fn replacements_of_a_lost_majority_wait_or_have_their_tokens_exceeded() {
-    for existing in [true, false] {
-        let mut world = bootstrapped(5, 3, |_| {});
+    for rule in [BootstrapRule::AllVoters, BootstrapRule::Majority] {
+        let (mut world, waits) = (bootstrapped(5, 3, |_| {}), rule == BootstrapRule::AllVoters);
         (0..2).for_each(|i| world.crash(i, true));
         world.run(ms(8000));
         force(&mut world, 2);
         let survivor = world.request(2, Request::lock("one")).unwrap();
         until_held(&mut world, 2, survivor);
         world.net.partition(|i| i == 2);
-        (world.config.existing, world.machines[0].disk.ring_sequence) = (existing, 1000);
+        (world.config.bootstrap, world.machines[0].disk.ring_sequence) = (rule, 1000);
         (0..2).for_each(|i| world.start(i));
         let other = world.request(0, Request::lock("one")).unwrap();
         world.run(ms(10_000));
         let standing = |world: &World, i, request| world.services(i).unwrap().standing(world.clock(i), request);
         let Standing::Held { token: high, .. } = standing(&world, 0, other) else {
-            assert!(existing);
+            assert!(waits);
             continue;
         };
         world.heal();
         world.settle(ms(20_000));
-        assert!(!existing && standing(&world, 2, survivor) == Standing::Lost);
+        assert!(!waits && standing(&world, 2, survivor) == Standing::Lost);
         let again = world.request(2, Request::lock("one")).unwrap();
         until_held(&mut world, 2, again);
         std::assert_matches!(standing(&world, 2, again), Standing::Held { token, .. } if token > high);

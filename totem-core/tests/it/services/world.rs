@@ -104,7 +104,7 @@ impl World {
         let timers = Timers::with(&[("token", 1000), ("seqno_unchanged_const", 3)], nodes);
         let member = member::Config { ring: ring::Config::derive(timers.clone()), ..member::Config::for_nodes(&ids) };
         let mut config = Config::new(ids);
-        config.short_way = true;
+        (config.short_way, config.recovery) = (true, totem_core::services::Recovery::Present);
         adjust(&mut config, &timers);
         let machines = (0..nodes).map(|_| {
             let drift = [-drift, drift, net.rng.random_range(-drift..=drift)][net.rng.random_range(0..3)];

@@ -27,8 +27,6 @@ pub(super) fn setup(seed: u64) -> Setup {
     let state_dir = rng.random_ratio(3, 4);
     Setup {
         state_dir,
-        // Without directories, such a fleet could not start again once all members have stopped.
-        existing_fleet: state_dir && rng.random(),
         suspect_after: pick(rng, &SUSPECT_AFTER),
         lease_factor: pick(rng, &LEASE_FACTORS),
         write_interval: pick(rng, &[ms(300), ms(1000), ms(5000)]),
@@ -203,12 +201,7 @@ fn majority_fails_before_bootstrap(world: &mut World) -> Result<(), Stuck> {
     world.begin("a majority fails before the bootstrap");
     let pods = world.shuffled(world.members());
     pods[..=pods.len() / 2].iter().try_for_each(|&pod| world.start(pod))?;
-    // The pods of a StatefulSet wait for its first ones, which might be running a smaller fleet.
-    if world.setup.naming == Naming::StatefulSet {
-        world.run(world.setup.suspect_after * 12);
-    } else {
-        world.holder(0)?;
-    }
+    world.run(world.setup.suspect_after * 12);
     fail_majority(world)
 }
 

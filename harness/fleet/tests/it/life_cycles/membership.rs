@@ -17,7 +17,7 @@ fn view(world: &mut World, pod: usize) -> String {
     world.process(pod).program.fleet.view().to_string()
 }
 
-/// Starts the new pods of a larger fleet, without `existing_fleet`.
+/// Starts the new pods of a larger fleet.
 fn add_pods(world: &mut World, count: usize) -> Result<(), Stuck> {
     let before = std::mem::replace(&mut world.setup.members, (0..count).collect()).len();
     (before..count).try_for_each(|pod| world.start(pod))
@@ -92,10 +92,48 @@ fn new_members_that_are_a_majority_keep_the_data_without_state_dir() {
 }
 
 #[test]
-#[ignore = "slow"]
-fn new_pods_that_do_not_reach_the_first_elect_no_leader() {
-    for state_dir in [true, false] {
-        check(Setup { state_dir, ..Setup::new(StatefulSet, 1) }, |world| {
+fn empty_members_wait_for_the_one_that_has_kept_the_data() {
+    check(Setup { state_dir: false, ..Setup::new(Addresses, 3) }, |world| {
+        let acknowledged = world.oracle().acknowledged.clone();
+        world.cut_off(&[0]);
+        world.stop(&[1, 2], Exit::IsKilled);
+        world.oracle().acknowledged = acknowledged;
+        (1..3).try_for_each(|pod| world.start(pod))?;
+        world.run(seconds(6));
+        assert_eq!(world.oracle().holder(0), None);
+        Ok(())
+    });
+}
+
+#[test]
+fn a_member_in_memory_restarts_while_another_is_down() {
+    check(Setup { state_dir: false, ..Setup::new(Addresses, 3) }, |world| {
+        world.stop(&[1, 2], Exit::IsKilled);
+        world.run(seconds(3));
+        world.start(1)?;
+        world.holder(0).map(drop)
+    });
+}
+
+#[test]
+fn pods_that_start_one_by_one_are_ready_before_the_next_exists() {
+    check(Setup::new(StatefulSet, 1), |world| {
+        world.setup.members = (0..3).collect();
+        for pod in 1..3 {
+            world.start(pod)?;
+            world.run(seconds(3));
+            world.call(pod, "a probe", |fleet| async move {
+                fleet.health().await.ready.then_some(()).ok_or("not ready")
+            })?;
+        }
+        Ok(())
+    });
+}
+
+#[test]
+fn new_members_that_do_not_reach_the_first_elect_no_leader() {
+    for (naming, state_dir) in [(Addresses, true), (Addresses, false), (StatefulSet, true), (StatefulSet, false)] {
+        check(Setup { state_dir, ..Setup::new(naming, 1) }, |world| {
             world.planned("scaling", |world| {
                 world.cut_off(&[0]);
                 add_pods(world, 3)?;
@@ -157,8 +195,8 @@ fn departed_members_form_no_second_majority() {
 
 #[test]
 #[ignore = "slow"]
-fn existing_fleet_keeps_departed_members_with_empty_volumes_from_bootstrapping() {
-    check(Setup { existing_fleet: true, ..Setup::new(Addresses, 5) }, |world| {
+fn departed_members_with_empty_volumes_do_not_bootstrap() {
+    check(Setup::new(Addresses, 5), |world| {
         [4, 3, 2].iter().for_each(|&pod| world.stop(&[pod], Exit::Leaves));
         world.pods[2..].iter_mut().for_each(|pod| pod.directory.remove());
         world.cut_off(&[2, 3, 4]);
@@ -296,7 +334,7 @@ fn a_rollout_drops_members_that_still_run() {
 #[ignore = "slow"]
 fn a_rollout_replaces_a_member_that_still_runs() {
     check(Setup::new(HostNames, 3), |world| {
-        (world.setup.members, world.pods[3].is_new) = ([0, 1, 3].into(), true);
+        world.setup.members = [0, 1, 3].into();
         world.start(3)?;
         for pod in [0, 1] {
             world.run(seconds(3));
@@ -349,7 +387,6 @@ fn new_members_that_have_lost_their_votes_before_the_rollout_are_admitted_again(
     for naming in [StatefulSet, Addresses] {
         check(Setup::new(naming, 3), |world| {
             world.stop(&[0], Exit::Leaves);
-            (3..5).for_each(|pod| world.pods[pod].is_new = true);
             add_pods(world, 5)?;
             world.run(seconds(3));
             let new = std::mem::replace(&mut world.setup.members, (0..3).collect());
@@ -422,7 +459,7 @@ fn start_with_old_list(world: &mut World, pods: std::ops::Range<usize>) -> Resul
 #[ignore = "slow"]
 fn a_second_voter_with_a_full_disk_is_removed_once_it_has_a_new_volume_or_by_force() {
     for is_forced in [false, true] {
-        check(Setup { existing_fleet: true, ..Setup::new(Addresses, 2) }, |world| {
+        check(Setup::new(Addresses, 2), |world| {
             world.fill_disk(1);
             world.run(seconds(2));
             let refusal = world.call(0, "remove_member", |fleet| async move {
@@ -449,7 +486,7 @@ fn a_second_voter_with_a_full_disk_is_removed_once_it_has_a_new_volume_or_by_for
 
 #[test]
 fn a_joiner_that_has_stored_nothing_is_not_awaited() {
-    check(Setup { existing_fleet: true, ..Setup::new(Addresses, 2) }, |world| {
+    check(Setup::new(Addresses, 2), |world| {
         world.fill_disk(2);
         add_pods(world, 3)?;
         world.run(seconds(3));
@@ -463,7 +500,7 @@ fn a_joiner_that_has_stored_nothing_is_not_awaited() {
 #[ignore = "slow"]
 fn a_joiner_whose_vote_was_announced_is_awaited_and_admitted_while_the_fleet_waits() {
     for (naming, is_lost) in [(Addresses, false), (HostNames, false), (StatefulSet, false), (Addresses, true)] {
-        check(Setup { existing_fleet: true, ..Setup::new(naming, 2) }, |world| {
+        check(Setup::new(naming, 2), |world| {
             add_pods(world, 3)?;
             until_announced(world, 1);
             (0..3).for_each(|pod| world.stall_disk(pod));
@@ -503,13 +540,13 @@ fn a_departed_voter_that_full_maps_keep_from_being_removed_is_reported() {
             world.call(0, "setting the limit", move |fleet| async move {
                 let mut limits = fleet.limits().await.unwrap();
                 limits.entries = entries;
-                fleet.set_limits(limits).await.done()
+                fleet.set_limits(limits).await
             })
         };
         limit(world, 200)?;
         world.call(0, "filling the maps", |fleet| async move {
             let mut keys = 0..;
-            while fleet.map("cache").put(keys.next().unwrap().to_string(), "").await.done().is_ok() {}
+            while fleet.map("cache").put(keys.next().unwrap().to_string(), "").await.is_ok() {}
             Ok::<_, harness_fleet::NotDone>(())
         })?;
         // Its writes may be refused.
@@ -563,7 +600,7 @@ fn an_interrupted_removal_with_half_of_the_volumes_lost_keeps_the_data_if_the_ad
 #[test]
 #[ignore = "slow"]
 fn a_replaced_second_voter_that_has_missed_its_removal_starts_no_second_fleet() {
-    check(Setup { existing_fleet: true, ..Setup::new(Addresses, 2) }, |world| {
+    check(Setup::new(Addresses, 2), |world| {
         let mut removal = world.spawn(0, |fleet| async move { fleet.remove_member("pod-1").await });
         until_announced(world, 1);
         world.fill_disk(1);

@@ -125,7 +125,7 @@ impl World {
         for &pod in &members {
             let count = members.len();
             self.call(pod, "a write with all members", |fleet| async move {
-                while fleet.view().members.len() < count || fleet.map("probe").put("", "").await.done().is_err() {
+                while fleet.view().members.len() < count || fleet.map("probe").put("", "").await.is_err() {
                     tokio::time::sleep(PROBE_INTERVAL).await;
                 }
                 Ok::<_, String>(())
@@ -154,7 +154,7 @@ impl World {
         let acknowledged = self.oracle().acknowledged.clone();
         for pod in self.members() {
             let entries = self.call(pod, "a current read", |fleet| async move {
-                Ok::<_, harness_fleet::Refusal>(fleet.map(WRITES).current().await?.entries("").await)
+                Ok::<_, harness_fleet::RequestError>(fleet.map(WRITES).current().await?.entries("").await?)
             })?;
             let keys: BTreeSet<_> = entries.iter().map(|(key, _)| String::from_utf8_lossy(key).into_owned()).collect();
             let lost: Vec<_> = acknowledged.difference(&keys).collect();
@@ -200,7 +200,6 @@ impl World {
         self.delete(&Vec::from_iter(replicas..before), Exit::Leaves);
         self.setup.members = (0..replicas).collect();
         for pod in before..replicas {
-            self.pods[pod].is_new = true;
             self.start(pod)?;
         }
         self.await_ready()?;
@@ -213,7 +212,6 @@ impl World {
         let at = self.setup.endpoint(pod);
         self.call(caller, "add_member", |fleet| async move { fleet.add_member(name(pod), at).await })?;
         self.setup.members.insert(pod);
-        self.pods[pod].is_new = true;
         self.start(pod)
     }
 
@@ -287,9 +285,9 @@ impl World {
         self.note(format_args!("{} writes {bytes} bytes to one key {times} times", name(pod)));
         self.call(pod, "overwriting", |fleet| async move {
             for _ in 0..times {
-                fleet.map(BALLAST).put("0", vec![1; bytes]).await.done()?;
+                fleet.map(BALLAST).put("0", vec![1; bytes]).await?;
             }
-            fleet.map(BALLAST).delete("0").await.done().map(drop)
+            fleet.map(BALLAST).delete("0").await.map(drop)
         })
     }
 
@@ -301,7 +299,7 @@ impl World {
         let written = self.call(pod, "filling", |fleet| async move {
             let (map, mut count) = (fleet.map(BALLAST), 0);
             // A fleet may refuse data that would leave it too little space.
-            while count < percent && map.put(count.to_string(), vec![1; bytes]).await.done().is_ok() {
+            while count < percent && map.put(count.to_string(), vec![1; bytes]).await.is_ok() {
                 count += 1;
             }
             Ok::<_, String>(count)
@@ -312,7 +310,7 @@ impl World {
         self.await_ready()?;
         self.call(pod, "deleting", |fleet| async move {
             for key in 0..written {
-                fleet.map(BALLAST).delete(key.to_string()).await.done()?;
+                fleet.map(BALLAST).delete(key.to_string()).await?;
             }
             Ok::<_, harness_fleet::NotDone>(())
         })?;
@@ -330,7 +328,7 @@ impl World {
         let (sender, lagging) = (register(fast, Duration::ZERO, state.clone())?, register(slow, cost, state)?);
         self.call(fast, "commands", |_| async move {
             for _ in 0..commands {
-                sender.command("").await.done()?;
+                sender.command("").await?;
             }
             Ok::<_, harness_fleet::NotDone>(())
         })?;

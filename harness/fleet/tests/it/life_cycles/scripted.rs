@@ -73,10 +73,11 @@ fn a_forgotten_grant_has_one_holder_without_state_dir() {
 }
 
 #[test]
-fn a_forgotten_grant_has_one_holder_before_the_bootstrap() {
+fn nothing_is_granted_before_all_members_have_met() {
     let life_cycle = |world: &mut World| {
         (0..2).try_for_each(|pod| world.start(pod))?;
-        world.holder(0)?;
+        world.run(seconds(12));
+        assert_eq!(world.oracle().holder(0), None);
         forget_grant(world, 0, &[1, 2])
     };
     super::sweep(0..1, |_| slow(Setup::new(Addresses, 3)), life_cycle);

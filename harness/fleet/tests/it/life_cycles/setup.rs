@@ -28,8 +28,6 @@ pub(super) struct Setup {
     pub(super) naming: Naming,
     pub(super) members: BTreeSet<usize>,
     pub(super) state_dir: bool,
-    /// Whether all starts after the bootstrap have `existing_fleet`. The first start of an added member always has.
-    pub(super) existing_fleet: bool,
     pub(super) suspect_after: Duration,
     /// `lease_duration` in multiples of that, unless it has its default.
     pub(super) lease_factor: Option<u32>,
@@ -49,7 +47,6 @@ impl Setup {
             naming,
             members: (0..members).collect(),
             state_dir: true,
-            existing_fleet: false,
             suspect_after: ms(500),
             lease_factor: None,
             write_interval: ms(500),

@@ -50,7 +50,7 @@ impl Program {
                     put.await
                 }
             };
-            match outcome.done() {
+            match outcome {
                 Ok(_) => _ = self.oracle().acknowledged.insert(key),
                 Err(why) => self.oracle().write_failed(self.pod, begun, why),
             }

@@ -60,8 +60,6 @@ pub(super) struct Pod {
     pub(super) volume: Volume,
     /// Whether no sync returns.
     pub(super) is_stalled: bool,
-    /// Whether it was added to a running fleet, and has not started yet.
-    pub(super) is_new: bool,
     ring_sequence: u64,
 }
 
@@ -138,11 +136,7 @@ impl World {
     pub(super) fn start(&mut self, pod: usize) -> Result<(), Stuck> {
         let (address, dns, oracle) = (self.schedule(pod), self.dns.clone(), self.oracle.clone());
         self.note(format_args!("{} starts at {}", name(pod), address.ip()));
-        let mut config =
-            self.setup.config(pod).resolver(move |host| locked(&dns).resolve(locked(&oracle).now, pod, host));
-        if std::mem::take(&mut self.pods[pod].is_new) || (self.setup.existing_fleet && self.is_bootstrapped) {
-            config = config.existing_fleet();
-        }
+        let config = self.setup.config(pod).resolver(move |host| locked(&dns).resolve(locked(&oracle).now, pod, host));
         let offset = ms(self.net.rng.random_range(1000..1_000_000));
         let now = self.net.now + offset;
         let (mut member, fleet) = Stepped::with_config(config, self.incarnation(pod, address), now)

@@ -168,6 +168,7 @@ impl Programs {
 
 /// Runs code of the programs. Also returns the first panic of a task that they have spawned.
 fn observe<T>(log: Option<&Log>, run: impl FnOnce() -> T) -> (T, Option<String>) {
+    let run = || harness_fleet::Trace::in_virtual_time(run);
     panics::watch(|| match log {
         Some(log) => log.record(run),
         None => run(),
@@ -414,7 +415,7 @@ mod tests {
     use crate::scenario::DiskFault;
     use crate::scenario::Event;
     use crate::{Faults, TestError};
-    use harness_fleet::{Outcome, Token};
+    use harness_fleet::Token;
     use std::sync::{Arc, Mutex};
     use testnet::tasks::TICK;
 
@@ -535,9 +536,9 @@ mod tests {
             async move {
                 let map = fleet.map("starts");
                 let done = map.put(fleet.name(), "here").await;
-                std::assert_matches!(done, Outcome::Done { .. });
+                std::assert_matches!(done, Ok(_));
                 map.current().await.unwrap();
-                let seen = map.entries("").await.len();
+                let seen = map.entries("").await.unwrap().len();
                 ledger.lock().unwrap().push(format!("{} sees {seen}", fleet.name()));
                 std::future::pending::<()>().await;
             }
@@ -564,9 +565,9 @@ mod tests {
         let (mut billing, map) = (fleet.exactly_one("billing"), fleet.map("numbers"));
         while let Some(term) = billing.turn().await {
             let work = async {
-                let last =
-                    map.get("last").await.map_or(0, |last| String::from_utf8_lossy(&last.value).parse().unwrap());
-                if map.put("last", (last + 1).to_string()).await.done().is_ok() {
+                let Ok(last) = map.get("last").await else { return };
+                let last = last.map_or(0, |last| String::from_utf8_lossy(&last.value).parse().unwrap());
+                if map.put("last", (last + 1).to_string()).await.is_ok() {
                     printed.lock().unwrap().push(last + 1);
                 }
                 tokio::time::sleep(Duration::from_millis(500)).await;
@@ -637,6 +638,21 @@ mod tests {
             .until(SECONDS(60))
             .finally(|world| world.coordinators().len() == 1 && world.shared::<Ledger>().len() > 900)
             .test();
+    }
+
+    #[test]
+    fn time_passes_beside_a_loop_whose_calls_are_always_ready() {
+        let program = |fleet: Fleet, place: &Place<'_>| {
+            let ledger: Arc<Ledger> = place.shared();
+            async move {
+                let mut billing = fleet.exactly_one("billing");
+                while let Some(turn) = billing.turn().await {
+                    turn.run(async { ledger.write(fleet.name(), turn.token()) }).await;
+                }
+            }
+        };
+        let test = Simulation::builder(1).nodes(&["n1", "n2", "n3"]).shared(Ledger::default).program(program);
+        test.until(SECONDS(5)).finally(|world| (1000..1_000_000).contains(&world.shared::<Ledger>().len())).test();
     }
 
     #[test]

@@ -2,8 +2,9 @@
 //!
 //! ```text
 //! "mti"   sender (u32)   link (u8)   nonce (128 bits)   kind (u8): 0 query, 1 mutual query, 2 answer
-//! answer: flags (u8): 1 provisional, 2 joining   name (u16 length, UTF-8)
+//! answer: flags (u8): 1 provisional, 2 joining, 4 identified   name (u16 length, UTF-8)
 //!     addresses: count (u8), each as text like the name   members, voters: count (u8), ids (u32)
+//!     if identified: namespace, cluster, as texts
 //! ```
 //!
 //! Integers are little endian. Other flags and further bytes are ignored.
@@ -42,13 +43,19 @@ impl Message {
         match &self.content {
             Content::Query { is_mutual } => out.put_u8((*is_mutual).into()),
             Content::Answer(own) => {
-                out.put_slice(&[2, u8::from(own.is_provisional) | u8::from(own.is_joining) << 1]);
+                let is_identified = !(own.namespace.is_empty() && own.cluster.is_empty());
+                out.put_u8(2);
+                out.put_u8(u8::from(own.is_provisional) | u8::from(own.is_joining) << 1 | u8::from(is_identified) << 2);
                 put_text(&mut out, &own.name);
                 out.put_u8(own.addresses.len() as u8);
                 own.addresses.iter().for_each(|address| put_text(&mut out, &address.to_string()));
                 for ids in [&own.members, &own.voters] {
                     out.put_u8(ids.len() as u8);
                     ids.iter().for_each(|id| out.put_u32_le(id.0));
+                }
+                if is_identified {
+                    put_text(&mut out, &own.namespace);
+                    put_text(&mut out, &own.cluster);
                 }
             }
         }
@@ -91,6 +98,8 @@ fn take_introduction(rest: &mut &[u8]) -> Option<Introduction> {
         voters: take_ids(rest)?,
         is_provisional: flags & 1 != 0,
         is_joining: flags & 2 != 0,
+        namespace: if flags & 4 != 0 { take_text(rest)?.to_owned() } else { String::new() },
+        cluster: if flags & 4 != 0 { take_text(rest)?.to_owned() } else { String::new() },
     })
 }
 
@@ -104,10 +113,14 @@ mod tests {
         #![proptest_config(testkit::seeded_cases!(32))]
 
         #[test]
-        fn only_a_whole_message_decodes(name: String, at: (IpAddr, u16), ids: [BTreeSet<u32>; 2], flags: [bool; 3]) {
+        fn only_a_whole_message_decodes(
+            texts: [String; 3], at: (IpAddr, u16), ids: [BTreeSet<u32>; 2], flags: [bool; 4]
+        ) {
             let [members, voters] = ids.map(|ids| ids.into_iter().map(NodeId).collect());
-            let [is_provisional, is_joining, is_mutual] = flags;
-            let own = Introduction { name, addresses: vec![at.into()], members, voters, is_provisional, is_joining };
+            let [is_provisional, is_joining, is_mutual, is_identified] = flags;
+            let ([name, identity @ ..], addresses) = (texts, vec![at.into()]);
+            let [namespace, cluster] = if is_identified { identity } else { Default::default() };
+            let own = Introduction { name, addresses, members, voters, is_provisional, is_joining, namespace, cluster };
             for content in [Content::Query { is_mutual }, Content::Answer(own)] {
                 let message = Message { from: NodeId(7), link: 1, nonce: u128::MAX - 1, content };
                 let bytes = message.encode();

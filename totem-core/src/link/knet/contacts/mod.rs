@@ -38,6 +38,8 @@ struct Exchange {
     next_answer: Duration,
     sent: u8,
     has_spoken: bool,
+    /// The last answer came from another namespace.
+    is_foreign: bool,
     /// When the first packet came while the address was not listed.
     unlisted_since: Option<Duration>,
 }
@@ -128,6 +130,13 @@ impl Knet {
         Some(*directory.exchanges.get_mut(&from)?.unlisted_since.get_or_insert(now))
     }
 
+    /// Whether a packet is from another namespace. Its sender is then asked again, because addresses get reused.
+    pub(super) fn query_foreign(&mut self, now: Duration, from: SocketAddr) -> bool {
+        let Some(directory) = &mut self.directory else { return false };
+        let link = directory.exchanges.get(&from).filter(|it| it.is_foreign).map(|it| it.link);
+        link.inspect(|link| directory.ask(now, *link, from, 1, true)).is_some()
+    }
+
     /// The addresses at which a host answers pings.
     fn answering_at(&self, now: Duration, id: NodeId) -> impl Iterator<Item = SocketAddr> {
         let paths = self.hosts.get(&id).into_iter().flat_map(|host| host.paths.values());
@@ -148,6 +157,7 @@ impl Knet {
         if from == self.me || is_replaced || !self.sockets.contains_key(&link) {
             return true;
         }
+        let namespace = directory.own.namespace.clone();
         let Some(exchange) = directory.exchange(link, source) else { return true };
         exchange.has_spoken = true;
         match content {
@@ -161,6 +171,11 @@ impl Knet {
             }
             Content::Answer(theirs) if exchange.nonce.is_some_and(|(open, until)| open == nonce && now < until) => {
                 (exchange.nonce, exchange.attempts_left) = (None, 0);
+                exchange.is_foreign =
+                    !(namespace.is_empty() || theirs.namespace.is_empty()) && namespace != theirs.namespace;
+                if exchange.is_foreign {
+                    return true;
+                }
                 // The source is not authenticated, so a relay must not become the sender's address.
                 let is_direct = theirs.addresses.get(usize::from(link)) == Some(&source);
                 let is_only_one = self.answering_at(now, from).all(|at| theirs.addresses.contains(&at));

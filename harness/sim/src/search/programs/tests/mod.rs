@@ -3,7 +3,7 @@ mod tasks;
 use super::*;
 use crate::scenario::Event;
 use crate::{Failure, Place};
-use harness_fleet::{Fleet, Outcome};
+use harness_fleet::{Fleet, NotDone};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::time::sleep;
@@ -35,11 +35,11 @@ async fn set_up(fleet: Fleet, keys: [&str; 2]) {
     while let Some(turn) = leader.turn().await {
         let work = async {
             let write = |key| map.put(key, "");
-            if map.current().await.ok()?.get("index").await.is_some() {
-                assert!(map.get("record").await.is_some(), "an index without a record");
+            if map.current().await.ok()?.get("index").await.ok()?.is_some() {
+                assert!(map.get("record").await.ok()?.is_some(), "an index without a record");
             } else {
-                write(keys[0]).await.done().ok()?;
-                write(keys[1]).await.done().ok()?;
+                write(keys[0]).await.ok()?;
+                write(keys[1]).await.ok()?;
             }
             Some(())
         };
@@ -94,11 +94,11 @@ fn writes_end_as_unknown_with_and_without_effect() {
     let program = |fleet: Fleet, seen: Arc<Seen>| async move {
         let map = fleet.map("data");
         sleep(SECOND * 2).await;
-        if fleet.name() == "n1" && map.put("key", "").await == Outcome::Unknown {
+        if fleet.name() == "n1" && map.put("key", "").await == Err(NotDone::Unknown) {
             while map.current().await.is_err() {
                 sleep(SECOND).await;
             }
-            let effect = if map.get("key").await.is_some() { "with effect" } else { "without effect" };
+            let effect = if map.get("key").await.unwrap().is_some() { "with effect" } else { "without effect" };
             seen.lock().unwrap().push(effect.to_owned());
         }
         std::future::pending().await
@@ -121,7 +121,7 @@ fn a_condition_that_no_run_reaches_fails_the_test() {
 fn a_program_that_is_not_deterministic_gets_no_seed() {
     static RUNS: AtomicU64 = AtomicU64::new(1000);
     let writes = test(|fleet, _| async move {
-        fleet.map("data").put("run", RUNS.fetch_add(1, Ordering::Relaxed).to_string()).await;
+        _ = fleet.map("data").put("run", RUNS.fetch_add(1, Ordering::Relaxed).to_string()).await;
         std::future::pending().await
     });
     for test in [writes.clone().search(5), writes.until(SECOND * 2).finally(|_| false)] {
@@ -146,7 +146,7 @@ fn tasks_that_wait_for_the_fleet_together_are_deterministic() {
 #[ignore = "slow"]
 fn injected_faults_do_not_undo_the_events_of_the_test() {
     let polls = test(|fleet, _| async move {
-        while fleet.map("data").get("key").await.is_none() {
+        while fleet.map("data").get("key").await.unwrap().is_none() {
             sleep(SECOND).await;
         }
     });

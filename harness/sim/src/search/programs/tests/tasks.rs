@@ -133,24 +133,24 @@ fn a_worker_that_writes_before_it_is_aborted_is_found() {
 async fn transfer(fleet: Fleet, rows: Arc<Seen>, careless: bool) -> Option<()> {
     let map = fleet.map("intents");
     sleep(SECOND).await;
-    if map.current().await.ok()?.get("open").await.is_some() {
+    if map.current().await.ok()?.get("open").await.unwrap().is_some() {
         if careless {
-            map.delete("open").await.done().ok()?;
+            map.delete("open").await.ok()?;
         }
     } else {
-        map.put("open", "").await.done().ok()?;
+        map.put("open", "").await.ok()?;
     }
     for row in ["audit", "debit", "fee", "credit"] {
         insert(&rows, row, ms(2)).await;
     }
-    map.delete("open").await.done().ok().map(drop)
+    map.delete("open").await.ok().map(drop)
 }
 
 #[test]
 #[ignore = "slow"]
 fn recovery_code_in_a_spawned_task_gets_a_second_fault_early() {
     async fn service(fleet: Fleet, rows: Arc<Seen>, careless: bool) {
-        let is_open = fleet.map("intents").current().await.ok().unwrap().get("open").await.is_some();
+        let is_open = fleet.map("intents").current().await.ok().unwrap().get("open").await.unwrap().is_some();
         assert!(is_open || rows.lock().unwrap().last().is_none_or(|row| row != "debit"), "a debit without a credit");
         tokio::spawn(transfer(fleet, rows, careless));
         pending().await
