@@ -26,7 +26,8 @@ fuzz_target!(|data: &[u8]| {
     }
 
     let mut now = Duration::ZERO;
-    let member = Member::new(member::Config::for_nodes(&[NODE]), member::Identity::new(NODE, 1), now).unwrap();
+    let ring = member::Config::for_nodes(&[NODE]).without_quorum();
+    let member = Member::new(ring, member::Identity::new(NODE, 1), now).unwrap();
     let mut one = Ensemble::new(member, Config::new([NODE]), Identity::new(NODE, 1), now).unwrap();
     let mut batch = Batch::new().put([b"\0jobs\0", &data[..]].concat(), "");
     for table in ['p', 'l', 'd'] {

@@ -29,7 +29,8 @@ fuzz_target!(|data: &[u8]| {
     let Some((&at, bytes)) = data.split_first() else { return };
     let (mut config, mut now) = (Config::new([NODE]), Duration::ZERO);
     config.check_interval = Some(Duration::from_secs(1));
-    let member = Member::new(member::Config::for_nodes(&[NODE]), member::Identity::new(NODE, 1), now).unwrap();
+    let ring = member::Config::for_nodes(&[NODE]).without_quorum();
+    let member = Member::new(ring, member::Identity::new(NODE, 1), now).unwrap();
     let mut one = Ensemble::new(member, config.clone(), Identity::new(NODE, 1), now).unwrap();
     one.request(now, Request::write(Batch::new().put("key", "value")));
     run(&mut one, &mut now);

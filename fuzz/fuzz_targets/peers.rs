@@ -45,7 +45,7 @@ fuzz_target!(|data: &[u8]| {
     }));
     let message = |group: Group, payload| {
         let group = group.name();
-        Output::Message { to, group, from: NodeId(2), pid: 9, ring, seq: 1, payload }
+        Output::Message { to, group, from: NodeId(2), pid: 9, ring, seq: 1, transitional: false, payload }
     };
     let (groups, texts) = &*SAMPLES;
     for (&group, text) in groups.iter().zip(metronome_fuzz::one_damaged(texts, data)) {

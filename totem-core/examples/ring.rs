@@ -11,7 +11,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let (group, mut now) = (GroupName::new("chat")?, Duration::ZERO);
     let (mut members, mut network) = (BTreeMap::new(), VecDeque::new());
     for (id, address) in nodes {
-        let mut member = Member::new(Config::new(nodes).majority(), Identity::new(id, 7), now)?;
+        let mut member = Member::new(Config::new(nodes), Identity::new(id, 7), now)?;
         member.join(group.clone())?;
         members.insert(address, (member, Vec::new()));
     }

@@ -9,7 +9,7 @@
 //! use totem_core::{Config, Identity, Member, NodeId, Output};
 //!
 //! let nodes = [1, 2, 3].map(|n| (NodeId(n.into()), ([10, 0, 0, n], 5405).into()));
-//! let mut member = Member::new(Config::new(nodes).majority(), Identity::new(NodeId(1), 7), Duration::ZERO)?;
+//! let mut member = Member::new(Config::new(nodes), Identity::new(NodeId(1), 7), Duration::ZERO)?;
 //! while let Some(output) = member.poll_output() {
 //!     if let Output::Transmit { to, datagram, .. } = output {
 //!         println!("{} bytes for {to}", datagram.len()); // send them; what comes back goes to `handle_datagram`
@@ -25,6 +25,7 @@
 //! |---|---|
 //! | [`Member`] | one node: it [joins](Member::join) a [group](GroupName) and [sends](Member::send) to it |
 //! | [`Config`] | the nodes and their addresses, from a [list](Config::new) or from [`corosync.conf`](config) |
+//! | [`Quorum`] | which partition may act, if that is [not simply the majority](Config::quorum()) |
 //! | [`Identity`] | which of them this one is, and the number that it stored in its previous incarnation |
 //! | [`Output`] | what to send, what to store, and what has happened, in order |
 //!
@@ -74,7 +75,7 @@ pub mod sync;
 pub mod wire;
 
 pub use groups::GroupName;
-pub use member::{Config, Identity, LinkIx, Member, Output};
+pub use member::{Config, GroupError, Identity, LinkIx, Member, Output};
 pub use quorum::{Quorum, TieBreaker};
 pub use ring::{ConfigError, Guarantee};
 pub use wire::NodeId;

@@ -507,7 +507,7 @@ fn create_member(
 ) -> Result<Member, ConfigError> {
     let wrong = |error: &dyn fmt::Display| ConfigError::Engine(error.to_string());
     let list = NodeList::of(&plan.engine, &plan.ports);
-    let mut ring = member::Config::of(&plan.engine, None);
+    let mut ring = member::Config::of(&plan.engine, None).without_quorum();
     ring.ring = ring.ring.within_room(buffer_size);
     let member = match links {
         None => Member::new(ring, identity, now),

@@ -1,7 +1,7 @@
 //! The configuration of a member.
 
 use crate::config::Timers;
-use crate::quorum::Options;
+use crate::quorum::{Options, Quorum};
 use crate::ring::{self, ConfigError};
 use crate::wire::NodeId;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -42,6 +42,22 @@ impl Peer {
     }
 }
 
+/// How a member decides whether its partition may act.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum Voting {
+    /// A partition needs more than half of the [`peers`](Config::peers).
+    #[default]
+    Majority,
+    /// This decides. Peers that it does not name have no vote.
+    Quorum(Quorum),
+    /// Corosync's `votequorum` decides, with its devices, and with options that can give two partitions quorum.
+    Corosync(Options),
+    /// Every partition may act.
+    Off,
+}
+
 /// The configuration of a member.
 #[derive(Clone, PartialEq, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -54,15 +70,16 @@ pub struct Config {
     pub peers: Vec<Peer>,
     /// Whether to refuse datagrams from other addresses (`block_unlisted_ips`).
     pub block_unlisted: bool,
-    /// Vote quorum; `None` makes every partition quorate.
-    pub quorum: Option<Options>,
+    /// Which partitions may act.
+    pub quorum: Voting,
     /// `totem.config_version`.
     pub version: Option<u64>,
 }
 
 impl Config {
     /// A ring of these nodes, each with the address at which it receives: default timers, one datagram per node, and
-    /// every partition may act. All members take the same list. [`Member::new`](super::Member::new) checks it.
+    /// [quorum](super::Output::Quorum) only for a majority. All members take the same list.
+    /// [`Member::new`](super::Member::new) checks it.
     pub fn new(nodes: impl IntoIterator<Item = (NodeId, SocketAddr)>) -> Self {
         let peers: Vec<Peer> =
             nodes.into_iter().map(|(node, address)| Peer { node, addresses: vec![address] }).collect();
@@ -71,16 +88,28 @@ impl Config {
             transport: Transport::Udpu,
             peers,
             block_unlisted: true,
-            quorum: None,
+            quorum: Voting::Majority,
             version: None,
         }
     }
 
-    /// Only a partition with more than half of the listed nodes has [quorum](super::Output::Quorum).
+    /// Only a partition with more than half of the listed nodes has [quorum](super::Output::Quorum). That is the
+    /// default of [`new`](Self::new).
     #[must_use]
     pub fn majority(self) -> Self {
-        let nodes = u32::try_from(self.peers.len()).unwrap_or(u32::MAX);
-        Self { quorum: Some(Options::majority_of(nodes)), ..self }
+        Self { quorum: Voting::Majority, ..self }
+    }
+
+    /// A partition has quorum if `quorum` says so: for unequal votes, or a tie breaker.
+    #[must_use]
+    pub fn quorum(self, quorum: Quorum) -> Self {
+        Self { quorum: Voting::Quorum(quorum), ..self }
+    }
+
+    /// Every partition may act, so several can at once.
+    #[must_use]
+    pub fn without_quorum(self) -> Self {
+        Self { quorum: Voting::Off, ..self }
     }
 
     /// A configuration for tests and simulations: as [`new`](Self::new), with invented addresses 10.0.x.x.
@@ -119,7 +148,23 @@ impl Config {
         }
     }
 
+    /// The `Quorum` that decides; `None` for Corosync's rules, and without voting.
+    pub(super) fn rule(&self) -> Result<Option<Quorum>, ConfigError> {
+        let listed = BTreeSet::from_iter(self.listed());
+        let quorum = match &self.quorum {
+            Voting::Corosync(_) | Voting::Off => return Ok(None),
+            _ if listed.is_empty() => return Err(ConfigError::NoNodeList),
+            Voting::Majority => Quorum::new(listed.iter().copied()),
+            Voting::Quorum(quorum) => quorum.clone(),
+        };
+        let unlisted = quorum.nodes().find(|node| !listed.contains(node));
+        unlisted.map_or(Ok(Some(quorum)), |node| Err(ConfigError::UnlistedVoter(node)))
+    }
+
     /// Takes the values of a `corosync.conf`. Further links, and encryption, are settings of the link layer.
+    ///
+    /// With `quorum`, [Corosync's rules](Voting::Corosync) decide. Without it, a partition needs more than half of the
+    /// votes in the file's node list, and the section `quorum` is not read.
     pub fn of(config: &crate::config::Config, quorum: Option<Options>) -> Self {
         use crate::config::Transport as Configured;
         let first = config.links.first();
@@ -148,6 +193,8 @@ impl Config {
             true => 1,
             false => ring::Config::kin_factor(ring.timers.window_size, ring.net_mtu, copies),
         };
+        let listed = || config.nodes.iter().fold(Quorum::new([]), |all, node| all.votes(NodeId(node.id), node.votes));
+        let quorum = quorum.map_or_else(|| Voting::Quorum(listed()), Voting::Corosync);
         Self {
             ring,
             // The option only applies to udpu [TM-6.3].
@@ -170,7 +217,7 @@ pub struct Identity {
     pub ring_sequence: u64,
     /// The highest number of expected votes last made durable, 0 if none.
     pub tracked_votes: u32,
-    /// Seed of everything random.
+    /// Seed of everything random. Without a stored ring sequence, a new seed at each start keeps ring ids apart.
     pub seed: u64,
     /// Process id under which this member appears in its groups.
     pub process_id: u32,

@@ -15,16 +15,18 @@ mod connectivity;
 mod fast_path;
 mod lists;
 mod output;
+mod reconfiguration;
 mod reservation;
 mod route;
 mod signs;
 
-pub use config::{Config, Identity, LinkIx, Peer, Transport};
+pub use config::{Config, Identity, LinkIx, Peer, Transport, Voting};
 pub use connectivity::{BAD_PATHS, EXCLUSIONS, Exclusion, PathFault};
 pub use fast_path::ShortWay;
 pub(crate) use fast_path::Signal;
 pub use lists::{DIFFERENCES, Difference, Listed, Lists, NodeList, Symptom, Unreachable};
 pub use output::{GroupChange, Output, QuorumChange};
+pub use reconfiguration::NewConfig;
 pub use reservation::STOCK;
 pub use signs::Signs;
 
@@ -63,6 +65,21 @@ pub enum Busy {
     /// The group service refused.
     #[error("refused: {0:?}")]
     Refused(CsError),
+}
+
+/// Why a member cannot join or leave a group.
+#[derive(Clone, PartialEq, Eq, Debug, Error)]
+#[non_exhaustive]
+pub enum GroupError {
+    /// The member has joined this group already.
+    #[error("this member has already joined the group {0}")]
+    AlreadyJoined(GroupName),
+    /// The member has left this group, and the ring has yet to deliver that.
+    #[error("this member is still leaving the group {0}: try again later")]
+    StillLeaving(GroupName),
+    /// The member has not joined this group.
+    #[error("this member has not joined the group {0}")]
+    NotJoined(GroupName),
 }
 
 /// A message queued for the ring, in parts that are to be joined.
@@ -116,6 +133,8 @@ pub struct Member {
     reservation: Option<Reservation>,
     /// The services' place in the total order: the ring and position of the last message.
     place: (RingId, u32),
+    /// The members of the transitional configuration, while its messages are delivered.
+    transitional: Option<Vec<NodeId>>,
     /// Datagrams refused before the ring saw them.
     unlisted: u64,
     /// When to announce this ring to hosts that have just become reachable.
@@ -145,8 +164,8 @@ impl Member {
     /// Starts a member. Its first outputs are ready at once.
     ///
     /// # Errors
-    /// If limits or timers of the ring are not valid, this node is not among the peers, an id is 0, or two peers have
-    /// the same id or address.
+    /// If limits or timers of the ring are not valid, this node is not among the peers, an id is 0, two peers have the
+    /// same id or address, or the votes do not fit the peers.
     pub fn new(config: Config, identity: Identity, now: Duration) -> Result<Self, ring::ConfigError> {
         Self::build(config, identity, None, now)
     }
@@ -176,13 +195,11 @@ impl Member {
         let ring_identity = ring::Identity { node: me, ring_sequence: identity.ring_sequence, seed: identity.seed };
         let mut ring_config = config.ring.clone();
         ring_config.nodes = config.listed();
-        let votes = config.quorum.clone().map(|options| VoteQuorum::new(me, options, identity.tracked_votes));
+        let votes = match &config.quorum {
+            Voting::Corosync(options) => Some(VoteQuorum::new(me, options.clone(), identity.tracked_votes)),
+            _ => config.rule()?.map(|quorum| VoteQuorum::with_quorum(me, quorum)),
+        };
         let provider = votes.as_ref().map(|_| "corosync_votequorum");
-        let mut versions = ConfigVersions::new(me, config.version);
-        for peer in &config.peers {
-            let links = peer.addresses.iter().enumerate();
-            versions.set_addresses(peer.node, links.map(|(link, a)| (link as u8, a.ip())));
-        }
         let mut local = vec![ServiceId::CMAP, ServiceId::CPG, ServiceId::QUORUM];
         local.extend(votes.is_some().then_some(ServiceId::VOTEQUORUM));
         let mut member = Self {
@@ -190,7 +207,7 @@ impl Member {
             ring: Ring::new(ring_config, ring_identity, now),
             sync: Synchroniser::new(local),
             synchronising: true,
-            versions,
+            versions: ConfigVersions::new(me, config.version),
             control: Control::new(me),
             groups: Groups::new(me),
             view: QuorumView::new(provider),
@@ -202,6 +219,7 @@ impl Member {
             outputs: VecDeque::new(),
             reservation: None,
             place: (RingId { rep: me, seq: 0 }, 0),
+            transitional: None,
             unlisted: 0,
             announce_at: None,
             signs: Signs::default(),
@@ -214,9 +232,19 @@ impl Member {
             receive_buffer: None,
             config,
         };
+        member.ring.set_salt(Some(identity.seed ^ (now.as_nanos() as u64).rotate_left(32)));
+        member.publish_addresses();
         member.drain_services();
         member.handle_interface_up(now);
         Ok(member)
+    }
+
+    /// Gives the addresses of the peers to the configuration service, which tools ask.
+    fn publish_addresses(&mut self) {
+        for peer in &self.config.peers {
+            let links = peer.addresses.iter().enumerate();
+            self.versions.set_addresses(peer.node, links.map(|(link, a)| (link as u8, a.ip())));
+        }
     }
 
     /// The interface is up again, or has changed.
@@ -350,9 +378,12 @@ impl Member {
     /// Joins a group: the [`GroupChange`] that names this member completes it.
     ///
     /// # Errors
-    /// An error of the group service; [`CsError::Exist`] if the member has already joined.
-    pub fn join(&mut self, group: GroupName) -> Result<ConnectionId, CsError> {
-        self.join_as(self.process_id, group)
+    /// If the member is in the group, or has not finished leaving it.
+    pub fn join(&mut self, group: GroupName) -> Result<ConnectionId, GroupError> {
+        self.join_as(self.process_id, group.clone()).map_err(|error| match error {
+            CsError::TryAgain => GroupError::StillLeaving(group),
+            _ => GroupError::AlreadyJoined(group),
+        })
     }
 
     pub(crate) fn process_id(&self) -> u32 {
@@ -379,7 +410,7 @@ impl Member {
     /// # Errors
     /// As [`join`](Self::join).
     #[doc(hidden)]
-    pub fn start_in_group(&mut self, group: GroupName) -> Result<(), CsError> {
+    pub fn start_in_group(&mut self, group: GroupName) -> Result<(), GroupError> {
         self.join(group.clone())?;
         self.groups.anticipate_join(self.process_id, group);
         self.services_changed();
@@ -389,9 +420,9 @@ impl Member {
     /// Leaves a group.
     ///
     /// # Errors
-    /// [`CsError::NotExist`] if this member has not joined it.
-    pub fn leave(&mut self, group: &GroupName) -> Result<(), CsError> {
-        let connection = self.joined.remove(group).ok_or(CsError::NotExist)?;
+    /// If this member has not joined it.
+    pub fn leave(&mut self, group: &GroupName) -> Result<(), GroupError> {
+        let connection = self.joined.remove(group).ok_or_else(|| GroupError::NotJoined(group.clone()))?;
         // If the join was not delivered yet, leaving fails, and disconnecting is enough.
         let _ = self.groups.leave(connection);
         self.groups.disconnect(connection);
@@ -399,8 +430,9 @@ impl Member {
         Ok(())
     }
 
-    /// Sends to a group that this member has joined. With [`Guarantee::Safe`], no member gets the message before every
-    /// member of the ring has received it. So its effects cannot be lost with this node.
+    /// Sends to a group that this member has joined. With [`Guarantee::Safe`], a member that gets the message while it
+    /// has quorum knows that a quorum has received it. So its effects cannot be lost with this node. Usually the whole
+    /// ring has; otherwise the [message](Output::Message) is `transitional`.
     ///
     /// # Errors
     /// While the services synchronise, or if too many messages wait already.
@@ -487,44 +519,6 @@ impl Member {
     #[doc(alias = "buffer_size")]
     pub fn set_receive_room(&mut self, bytes: usize) {
         self.receive_buffer = Some(bytes);
-    }
-
-    /// Takes over a configuration that was read again, while the ring runs [TM-16.3]: nodes and their addresses, timers
-    /// of the ring and of the links. Transport and sizes stay as they were at the start; sockets are up to the driver.
-    /// Votes are set by [`with_votes`](Self::with_votes).
-    ///
-    /// # Errors
-    /// If timers of the ring are not valid; then everything stays as it was.
-    pub fn reconfigure(&mut self, now: Duration, config: &crate::config::Config) -> Result<(), ring::ConfigError> {
-        let new = Config::of(config, None);
-        new.ring.validate()?;
-        self.now = now;
-        let listed = new.listed();
-        let mut timers = new.ring;
-        match self.receive_buffer {
-            Some(bytes) => timers = timers.within_room(bytes),
-            // The factor may have been lowered to the size of the driver's sockets.
-            None => timers.kin_factor = timers.kin_factor.min(self.ring.config().kin_factor),
-        }
-        timers.nodes.clone_from(&listed);
-        self.ring.reconfigure(timers);
-        self.connectivity.set_nodes(listed.clone());
-        self.ring.accelerate(config.accelerated_window());
-        for node in &config.nodes {
-            self.versions.set_addresses(NodeId(node.id), node.addresses.iter().map(|(link, ip)| (*link, *ip)));
-        }
-        // Nobody can pass them the token any more.
-        let unlisted = |node: &NodeId| !listed.is_empty() && !listed.contains(node);
-        let removed: Vec<_> = self.ring.status().members.iter().copied().filter(unlisted).collect();
-        (self.config.peers, self.config.block_unlisted) = (new.peers, new.block_unlisted);
-        self.config.ring = self.ring.config().clone();
-        if let Some(links) = &mut self.links {
-            links.reconfigure(now, config);
-        }
-        removed.into_iter().for_each(|node| self.ring.write_off(now, node));
-        self.relist(config);
-        self.set_config_version(new.version);
-        Ok(())
     }
 
     /// Leaves the ring.

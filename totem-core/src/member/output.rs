@@ -14,7 +14,8 @@ use std::net::SocketAddr;
 #[derive(Clone, PartialEq, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Output {
-    /// Make this ring sequence durable before anything after it leaves.
+    /// Make this ring sequence durable before anything after it leaves, and pass it to the next start as
+    /// [`Identity::ring_sequence`](super::Identity::ring_sequence). Otherwise ring sequences do not rise across restarts.
     PersistRingSequence(u64),
     /// Make the highest number of expected votes durable before anything after it leaves.
     PersistTracking(u32),
@@ -47,6 +48,9 @@ pub enum Output {
         ring: RingId,
         /// Position of the frame that completed it, in that ring.
         seq: u32,
+        /// Whether it is delivered in a transitional configuration. Only the members of that are known to have it then,
+        /// even if it is [`Safe`](crate::Guarantee::Safe). If they are no quorum, [`Output::Quorum`] has said so.
+        transitional: bool,
         /// The message.
         payload: Bytes,
     },

@@ -13,14 +13,22 @@ pub const STOCK: u64 = 256;
 const HELD: usize = 1024;
 
 impl Member {
+    /// Promises that the driver stores each [`Output::PersistRingSequence`], and passes it to the next start. Ring
+    /// sequences then rise in steps of four, as Corosync's do. Otherwise they contain a hash, which keeps a member that
+    /// has lost its sequence from being mistaken for its former self. Call it before the first input.
+    pub fn rely_on_storage(&mut self) {
+        self.ring.set_salt(None);
+    }
+
     /// Reserves ring sequence numbers in advance, so that the driver need not wait for its disk.
     /// [`Output::PersistRingSequence`] then comes only when the reservation runs low, and is answered with
     /// [`handle_stored`](Self::handle_stored). Datagrams that depend on it are held until then.
     ///
     /// `stored` is on disk, and `used` is the highest sequence that the member may have used. A second call changes
-    /// nothing.
+    /// nothing. This includes [`rely_on_storage`](Self::rely_on_storage).
     #[doc(alias = "reserve")]
     pub fn keep_stock(&mut self, used: u64, stored: u64) {
+        self.rely_on_storage();
         if self.reservation.is_none() {
             self.reservation = Some(Reservation::new(stored));
             self.outputs.push_front(Output::PersistRingSequence(used));

@@ -175,6 +175,7 @@ impl Member {
         // First: the term's last entries belong to the old configuration, and must be delivered before its end.
         self.end_term();
         self.synchronising = true;
+        self.transitional = (change.kind == ring::ConfigurationKind::Transitional).then(|| change.members.clone());
         self.watch_links();
         if change.kind == ring::ConfigurationKind::Regular {
             self.lists.note_ring(&change.joined);
@@ -328,8 +329,11 @@ impl Member {
     fn on_groups(&mut self, output: groups::Output) {
         let output = match output {
             groups::Output::Message { to, group, node, pid, payload } => {
-                let (ring, seq) = self.place;
-                Output::Message { to, group, from: node, pid, ring, seq, payload }
+                let ((ring, seq), transitional) = (self.place, self.transitional.is_some());
+                if transitional && self.joined.get(&group) == Some(&to) {
+                    self.withdraw_lost_quorum();
+                }
+                Output::Message { to, group, from: node, pid, ring, seq, transitional, payload }
             }
             groups::Output::Change { to, group, members, left, joined } => {
                 Output::Group(GroupChange { to, group, members, left, joined })
@@ -339,6 +343,15 @@ impl Member {
         };
         if let Some(output) = self.intercept(output) {
             self.outputs.push_back(output);
+        }
+    }
+
+    /// Ends quorum before a message that too few members may have. The next ring would decide only after it.
+    fn withdraw_lost_quorum(&mut self) {
+        let Some((members, votes)) = self.transitional.as_ref().zip(self.votes.as_ref()) else { return };
+        if self.view.is_quorate() && !votes.holds_among(members) {
+            self.view.withdraw(members);
+            self.drain_view();
         }
     }
 

@@ -1,6 +1,7 @@
 //! Quorum: the calculation of votes as pure functions, the service that uses it, and quorum devices.
 //!
-//! Start with [`Quorum`], which needs only a list of nodes.
+//! Start with [`Quorum`], which needs only a list of nodes. A [`Member`](crate::Member) takes it with
+//! [`Config::quorum`](crate::Config::quorum()).
 //!
 //! [`threshold`] and [`decide`] compute from votes, expected votes and options whether a partition has quorum.
 //! [`VoteQuorum`] keeps their inputs the same on all members of a ring, and [`QuorumView`] passes the result to users.
@@ -11,6 +12,7 @@ mod calculator;
 mod device;
 mod device_slot;
 mod disk;
+mod electors;
 mod fixed;
 mod log;
 mod messages;

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use super::log::{Level, LogLine};
-use super::{SUBSYSTEM, TieBreaker};
+use super::{Quorum, SUBSYSTEM, TieBreaker};
 use crate::config::{Config, QuorumSection};
+use crate::wire::NodeId;
 
 /// The votes in the node list; absent without a node list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -129,17 +130,17 @@ struct Draft {
 }
 
 impl Options {
-    /// One vote for each of so many nodes, and no special rules.
-    pub(crate) fn majority_of(nodes: u32) -> Options {
+    /// What a node reports that decides by `quorum`.
+    pub(super) fn of(quorum: &Quorum, node: NodeId) -> Options {
         Options {
-            votes: 1,
-            expected_votes: nodes,
+            votes: quorum.votes_of(node),
+            expected_votes: quorum.total(),
             two_node: false,
             wait_for_all: false,
             wait_for_all_automatic: true,
             last_man_standing: false,
             last_man_standing_window: QuorumSection::default().last_man_standing_window,
-            tie_breaker: TieBreaker::Off,
+            tie_breaker: quorum.breaks_ties_by().clone(),
             allow_downscale: false,
             expected_votes_tracking: false,
             device: None,

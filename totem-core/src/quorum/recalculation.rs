@@ -45,7 +45,10 @@ impl VoteQuorum {
         }
         let replaced = by_nodes.then_some(count).filter(|count| *count > 0);
         let change = Change { may_fall, expected: replaced };
-        let result = threshold(&self.electorate(&self.records.voters()), change);
+        let mut result = threshold(&self.electorate(&self.records.voters()), change);
+        if let Some(electors) = &self.electors {
+            result.quorum = electors.threshold();
+        }
         self.threshold = result.quorum;
         if let Some(expected) = replaced {
             for member in self.records.members_mut() {
@@ -65,7 +68,7 @@ impl VoteQuorum {
             self.remember_ends(&members);
         }
         let claims = Flags::MASTER_WINS | Flags::CAST_VOTE;
-        let decision = decide(&Situation {
+        let situation = Situation {
             threshold: result,
             expected: self.awaited_votes(),
             waiting: self.options.wait_for_all.then_some(self.waiting),
@@ -74,7 +77,8 @@ impl VoteQuorum {
             current: &self.current,
             members: &members,
             master_wins: self.device.master_wins && self.records.members().any(|r| r.flags.has(claims)),
-        });
+        };
+        let decision = self.electors.as_ref().map_or_else(|| decide(&situation), |electors| electors.decide(&members));
         match decision {
             Decision::Waiting => {
                 let expected = self.awaited_votes();

@@ -10,7 +10,11 @@ impl VoteQuorum {
     ///
     /// # Errors
     /// [`CsError::InvalidParam`] if more votes are present than that, or if it would end quorum.
+    /// [`CsError::NotSupported`] if a [`Quorum`](super::Quorum) decides.
     pub fn set_expected(&mut self, votes: u32) -> Result<(), CsError> {
+        if self.electors.is_some() {
+            return Err(CsError::NotSupported);
+        }
         let voters = self.records.voters();
         let electorate = Electorate { allow_downscale: false, ..self.electorate(&voters) };
         let result = threshold(&electorate, Change { may_fall: true, expected: Some(votes) });
@@ -28,7 +32,11 @@ impl VoteQuorum {
     ///
     /// # Errors
     /// [`CsError::NameNotFound`] for an unknown node, [`CsError::InvalidParam`] if it would end quorum or halve it.
+    /// [`CsError::NotSupported`] if a [`Quorum`](super::Quorum) decides.
     pub fn set_votes(&mut self, node: NodeId, votes: u32) -> Result<(), CsError> {
+        if self.electors.is_some() {
+            return Err(CsError::NotSupported);
+        }
         let node = if node.0 == 0 { self.me } else { node };
         let record = self.records.get_mut(node).ok_or(CsError::NameNotFound)?;
         let before = std::mem::replace(&mut record.votes, votes);
@@ -56,8 +64,12 @@ impl VoteQuorum {
         }
     }
 
-    /// The configuration changed at run time [QG-2.16]. Not to be called while a reload is in progress.
+    /// The configuration changed at run time [QG-2.16]. Not to be called while a reload is in progress. A
+    /// [`Quorum`](super::Quorum) changes only with [`Member::reconfigure`](crate::Member::reconfigure).
     pub fn reconfigure(&mut self, section: &QuorumSection, roster: Option<Roster>) {
+        if self.electors.is_some() {
+            return;
+        }
         let mut log = Vec::new();
         let registered = self.own_flags().has(Flags::REGISTERED);
         if !self.first_tie_breaker.is_on() {

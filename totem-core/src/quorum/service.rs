@@ -4,6 +4,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use super::electors::Electors;
 use super::log::{Level, LogLine};
 use super::records::Records;
 use super::{Flags, History, Info, Message, NodeState, Options, Output, Record, SUBSYSTEM, TieBreaker};
@@ -28,6 +29,8 @@ pub struct VoteQuorum {
     pub(super) ring: RingId,
     pub(super) history: History,
     pub(super) agreement: Option<super::agreement::Agreement>,
+    /// If present, it decides instead of Corosync's rules.
+    pub(super) electors: Option<Electors>,
     pub(super) barrier: u32,
     pub(super) tracked: u32,
     pub(super) waiting: bool,
@@ -42,6 +45,10 @@ impl VoteQuorum {
     /// Starts the service. Its first message is ready at once, and also its first decision if the node has quorum
     /// alone.
     pub fn new(me: NodeId, options: Options, tracked: u32) -> Self {
+        Self::start(me, options, tracked, None)
+    }
+
+    pub(super) fn start(me: NodeId, options: Options, tracked: u32, electors: Option<Electors>) -> Self {
         let mut records = Records::default();
         let (own, _) = records.entry(me);
         own.state = NodeState::Member;
@@ -59,6 +66,7 @@ impl VoteQuorum {
             ring: RingId::default(),
             history: History::default(),
             agreement: None,
+            electors,
             barrier: options.expected_votes,
             tracked,
             waiting: options.wait_for_all,
@@ -112,6 +120,16 @@ impl VoteQuorum {
         let needed = expected.saturating_sub(if has_device { self.device.votes } else { 0 }).div_ceil(2);
         let present = self.records.members().map(|record| record.votes).fold(0, u32::saturating_add);
         if self.quorate { needed.min(present) } else { needed }
+    }
+
+    /// Whether quorum still counts for the messages of a transitional configuration of these members.
+    pub(crate) fn holds_among(&self, members: &[NodeId]) -> bool {
+        if let Some(electors) = &self.electors {
+            return electors.decide(members).is_quorate();
+        }
+        let present = self.records.members().filter(|record| members.contains(&record.node));
+        // A whole node follows the configurations itself, and would take a passing loss of quorum for a real one.
+        self.agreement.is_some() || present.map(|record| record.votes).fold(0, u32::saturating_add) >= self.threshold
     }
 
     /// The options in effect.
@@ -179,6 +197,7 @@ impl VoteQuorum {
         self.history.previous = std::mem::replace(&mut self.current, members.to_vec());
         self.ring = ring;
         self.begin_agreement();
+        self.electors.iter_mut().for_each(Electors::begin_round);
         self.device_enters_round(now);
     }
 
@@ -218,6 +237,7 @@ impl VoteQuorum {
 
     fn sync_activate(&mut self) {
         self.finish_agreement();
+        self.electors.iter_mut().for_each(Electors::finish_round);
         self.recalculate(false, false);
         self.log_dispute();
         self.tell_decision();
@@ -252,8 +272,10 @@ impl VoteQuorum {
     }
 
     pub(super) fn send_device_info(&mut self) {
-        let votes = self.device.votes;
-        self.send(Message::NodeInfo { node: DEVICE, votes, expected: 0, flags: Flags(0) });
+        self.send(match &self.electors {
+            Some(electors) => electors.announcement(&self.current),
+            None => Message::NodeInfo { node: DEVICE, votes: self.device.votes, expected: 0, flags: Flags(0) },
+        });
     }
 
     pub(super) fn log(&mut self, level: Level, text: impl Into<String>) {

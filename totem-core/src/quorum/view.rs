@@ -104,6 +104,11 @@ impl QuorumView {
         self.outputs.push_back(ViewOutput::Quorum { quorate, ring, members });
     }
 
+    /// Only these members of the last ring are left, and they have no quorum. The next decision follows as usual.
+    pub(crate) fn withdraw(&mut self, members: &[NodeId]) {
+        self.handle_decision(false, self.ring, members);
+    }
+
     fn sync_init(&mut self, transitional: &[NodeId], members: &[NodeId], ring: RingId) {
         let stayed = |id: &NodeId| transitional.contains(id) && members.contains(id);
         self.left = self.completed.iter().copied().filter(|id| !stayed(id)).collect();

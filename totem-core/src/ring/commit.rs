@@ -3,15 +3,29 @@
 use super::seq::{lt, max};
 use super::{Output, Ring, State, Timer, nodes};
 use crate::wire::{Body, CommitEntry, CommitToken, Datagram, NodeId, OrfToken, RingId};
+use twox_hash::XxHash3_128;
+
+/// The low bits of a salted ring sequence, which are a hash. The others count.
+const HASH_MASK: u64 = (1 << 24) - 1;
 
 impl Ring {
     /// The representative starts a ring of all nodes that agreed.
     pub(super) fn create_commit_token(&mut self) {
         let mut members: Vec<_> = self.candidates().into_iter().map(|n| (n, CommitEntry::default())).collect();
         members.sort_by_key(|m| m.0);
-        // Above every sequence seen in a join, so that the new ring is later than the old ring of each member.
-        let ring = RingId::new(self.me, self.ring_seq_max.saturating_add(4));
+        let ring = RingId::new(self.me, self.next_sequence(&members));
         self.commit(CommitToken { token_seq: 0, ring, retrans_flg: 0, memb_index: 0, members });
+    }
+
+    /// A sequence above all that were seen in a join, so that the new ring is later than the old ring of each member.
+    ///
+    /// A node that has lost its sequence counts from the beginning again. With the hash, it repeats an id only for the
+    /// same members, and only if all of them have lost theirs. So no member mistakes the ring for one that it knows.
+    fn next_sequence(&self, members: &[(NodeId, CommitEntry)]) -> u64 {
+        let Some(salt) = self.salt else { return self.ring_seq_max.saturating_add(4) };
+        let ids = members.iter().flat_map(|member| member.0.0.to_le_bytes());
+        let bytes: Vec<u8> = salt.to_le_bytes().into_iter().chain(ids).collect();
+        (self.ring_seq_max | HASH_MASK).saturating_add(1) | (XxHash3_128::oneshot(&bytes) as u64 & HASH_MASK)
     }
 
     pub(super) fn on_commit_token(&mut self, token: CommitToken) {

@@ -38,7 +38,7 @@ pub struct Config {
     pub datagram_limit: usize,
 }
 
-/// A configuration that Corosync would refuse, with its messages. [TM-16.2] item 5
+/// A configuration that cannot be used. Where Corosync would refuse it, the message is Corosync's. [TM-16.2] item 5
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 #[non_exhaustive]
 pub enum ConfigError {
@@ -69,6 +69,28 @@ pub enum ConfigError {
     /// A node has the id 0.
     #[error("the node id 0 is reserved: count from 1")]
     ReservedId,
+    /// The [`Quorum`](crate::Quorum) gives votes to a node that is not in the list of nodes.
+    #[error("node {0} has votes, but is not in the list of nodes")]
+    UnlistedVoter(crate::wire::NodeId),
+    /// Any node may join the multicast group, so nobody knows what a majority is.
+    #[error("quorum needs a list of all nodes, or Corosync's expected_votes")]
+    NoNodeList,
+    /// Members with the old votes and members with the new ones could both have quorum.
+    #[error(
+        "two partitions could have quorum during this change: add or remove one node at a time, without a tie breaker"
+    )]
+    TwoQuorums,
+    /// This member has not yet been in a ring in which a quorum of members had its present list of nodes.
+    #[error(
+        "too few members are known to have the present list of nodes: try again later, or restart with the new list"
+    )]
+    ChangeUnderWay,
+    /// This setting cannot change while a member runs.
+    #[error("{0} cannot change while a member runs")]
+    NeedsRestart(&'static str),
+    /// The member has links or votes that only a `corosync.conf` describes.
+    #[error("this member was configured by a corosync.conf, and needs one to change")]
+    NeedsFile,
 }
 
 impl Config {

@@ -157,6 +157,8 @@ pub struct Ring {
     /// The highest message of the old ring that any member which is also in the new ring has delivered.
     old_delivered: u32,
     ring_seq_max: u64,
+    /// Goes into the ids of new rings, unless the driver is known to store their sequence.
+    salt: Option<u64>,
     proc: Vec<NodeId>,
     failed: Vec<NodeId>,
     memb: Vec<NodeId>,
@@ -256,6 +258,7 @@ impl Ring {
             old_high_seq: 0,
             old_delivered: 0,
             ring_seq_max: identity.ring_sequence,
+            salt: None,
             proc: Vec::new(),
             failed: Vec::new(),
             memb: Vec::new(),
@@ -339,6 +342,19 @@ impl Ring {
             self.state = State::Operational;
         }
         self.gather(GatherReason::InterfaceChange);
+    }
+
+    /// Forms a new ring, even if it has the same members.
+    pub(crate) fn form_again(&mut self, now: Duration) {
+        self.enter(now);
+        if self.state != State::Stopped {
+            self.gather(GatherReason::InterfaceChange);
+        }
+    }
+
+    /// With a salt, the id of a ring that this node creates also depends on that and on the ring's members.
+    pub(crate) fn set_salt(&mut self, salt: Option<u64>) {
+        self.salt = salt;
     }
 
     /// Takes a datagram from the network. No content can harm the ring. Refused datagrams are counted by reason.

@@ -37,11 +37,13 @@ pub(super) struct Outbox {
     assembly: Assembly,
     /// Number of regular configurations that have not been polled.
     configurations: usize,
+    /// Whether the configuration that was polled last is a transitional one.
+    transitional: bool,
 }
 
 impl Outbox {
     pub(super) fn new(assembly: Assembly) -> Self {
-        Self { entries: VecDeque::new(), ready: VecDeque::new(), assembly, configurations: 0 }
+        Self { entries: VecDeque::new(), ready: VecDeque::new(), assembly, configurations: 0, transitional: false }
     }
 
     pub(super) fn push_back(&mut self, output: Output) {
@@ -65,6 +67,9 @@ impl Outbox {
             }
             match self.entries.pop_front()? {
                 Entry::Output(output) => {
+                    if let Output::Configuration(change) = &output {
+                        self.transitional = change.kind == ConfigurationKind::Transitional;
+                    }
                     if is_regular(&output) {
                         self.configurations -= 1;
                         self.assembly.set_stage(Stage::Synchronising);
@@ -80,9 +85,9 @@ impl Outbox {
     fn open(&mut self, packet: Packet) {
         let Packet { from, ring, seq, order, payload } = packet;
         let Ok(packed) = Packed::decode(&payload, order) else { return };
-        let ready = &mut self.ready;
+        let (ready, transitional) = (&mut self.ready, self.transitional);
         let result = self.assembly.accept(from, packed, |payload| {
-            ready.push_back(Output::Message(Message { from, ring, seq, order, payload }));
+            ready.push_back(Output::Message(Message { from, ring, seq, transitional, order, payload }));
         });
         if let Err(m) = result {
             let notice = Notice::FragmentMismatch { from, continuation: m.continuation, last: m.last };

@@ -46,6 +46,9 @@ pub struct Message {
     pub ring: RingId,
     /// Position of the frame that completed it, in that ring.
     pub seq: u32,
+    /// Whether it is delivered in a transitional configuration. Only the members of that are known to have it then,
+    /// even if it is [`Safe`](Guarantee::Safe).
+    pub transitional: bool,
     /// The originator's byte order: integers inside the payload are in it.
     pub order: ByteOrder,
     /// Whole message: group header and data. A slice of the datagram when it came in one piece.

@@ -99,7 +99,10 @@ impl<R: Router> Members<R> {
     pub(crate) fn over_links(&self, config: &Config, identity: Identity, protection: Option<Guard>) -> Member {
         let (seed, now) = ([self.starts as u8 + 1; 32], self.net.now);
         let links = Knet::new(Settings { config: config.clone(), protection, interface_mtu: mtu(), seed }, now);
-        Member::over_links(member::Config::of(config, None), identity, links, now).unwrap()
+        let ring = member::Config::of(config, None).without_quorum();
+        let mut member = Member::over_links(ring, identity, links, now).unwrap();
+        member.rely_on_storage();
+        member
     }
 
     /// Starts a process, in place of any that runs.

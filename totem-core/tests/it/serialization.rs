@@ -17,7 +17,7 @@ fn round_trip<T: Serialize + DeserializeOwned + Debug>(value: &T) -> T {
 
 #[test]
 fn a_member_runs_on_what_was_serialised() {
-    let config = round_trip(&Config::for_nodes(&[NodeId(1)]).majority());
+    let config = round_trip(&Config::for_nodes(&[NodeId(1)]).quorum(Quorum::new([NodeId(1)])));
     let mut member = Member::new(config, round_trip(&Identity::new(NodeId(1), 7)), Duration::ZERO).unwrap();
     let (group, mut heard) = (round_trip(&GroupName::new(b"a\xff").unwrap()), Vec::new());
     member.join(group.clone()).unwrap();

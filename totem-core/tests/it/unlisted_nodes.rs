@@ -18,7 +18,7 @@ fn member(node: u32) -> Member {
     let transport = Transport::Udp { group: GROUP.parse().unwrap() };
     let peers = vec![Peer { node: NodeId(node), addresses: vec![address(node)] }];
     let config = Config { transport, peers, block_unlisted: false, ..Config::for_nodes(&[NodeId(node)]) };
-    Member::new(config, Identity::new(NodeId(node), node.into()), Duration::ZERO).unwrap()
+    Member::new(config.without_quorum(), Identity::new(NodeId(node), node.into()), Duration::ZERO).unwrap()
 }
 
 struct Multicast;

@@ -50,7 +50,8 @@ impl Node {
         );
         let config = Config::read(&text, Mode::Strict, &Host::new("a", [])).unwrap();
         let (now, memory) = (Duration::ZERO, tempfile::tempdir().unwrap());
-        let member = Member::new(member::Config::of(&config, None), Identity::new(NodeId(1), 1), now).unwrap();
+        let ring = member::Config::of(&config, None).without_quorum();
+        let member = Member::new(ring, Identity::new(NodeId(1), 1), now).unwrap();
         let sockets =
             Sockets::at(Server::new(), Service::ALL.into_iter(), Settings { backlog, ..settings(&memory) }).unwrap();
         let (desk, log) = (Desk::new(config), String::new());

@@ -148,8 +148,8 @@ impl Desk {
         }
     }
 
-    /// Replaces the configuration, as after a reload.
-    pub fn replace_config(&mut self, config: Config, member: &mut Member) -> Vec<Event> {
+    /// Replaces the configuration, once the member has [taken it](Member::reconfigure).
+    pub fn replace_config(&mut self, config: Config) -> Vec<Event> {
         let view = config.view();
         RELOADING.iter().for_each(|key| _ = self.map.set(key, Value::U8(1)));
         let gone: Vec<String> = self
@@ -179,7 +179,6 @@ impl Desk {
         let _ = self.map.set("config.reload_status", Value::I32(1));
         RELOADING.iter().for_each(|key| _ = self.map.set(key, Value::U8(0)));
         self.config = config;
-        self.reread_quorum(member);
         self.events()
     }
 
@@ -508,7 +507,7 @@ mod tests {
         let (mut desk, mut member) = node();
         let new = config("token: 10000\n", 3);
         crate::keys::apply(&mut member, Duration::ZERO, &new, None).unwrap();
-        desk.replace_config(new, &mut member);
+        desk.replace_config(new);
         let keys = vec!["runtime.config.totem.token".into()];
         let told = desk.answer(Duration::ZERO, &mut member, Request::Get { map: MapName::Icmap, keys });
         let Answer::Keys(told) = told else { panic!("{told:?}") };

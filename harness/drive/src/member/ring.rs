@@ -80,7 +80,8 @@ impl RingDriver {
                     .map_err(|e| RingError::Config(e.to_string()))?,
             ),
         };
-        let member_config = member::Config::of(config, votes);
+        let quorum = votes.map_or(member::Voting::Off, member::Voting::Corosync);
+        let member_config = member::Config { quorum, ..member::Config::of(config, None) };
         let (transport, links) = Transport::open(config)?;
         let mut driver = Self::with_transport(member_config, node, RingStore::new(state, node), transport, links)?;
         driver.member.accelerate(config.accelerated_window());

@@ -460,7 +460,7 @@ impl RingLoop {
         event_loop::carry_out(self, transport)?;
         transport.reload(self.member.member(), now, config, protection)?;
         self.pauses.set_token(config.totem.timers.token);
-        let events = self.desk.replace_config(config.clone(), self.member.member());
+        let events = self.desk.replace_config(config.clone());
         self.publish(events);
         if let Err(error) = self.device.reconfigure(now, config, self.member.member()) {
             self.emit(RingEvent::Event(

@@ -22,7 +22,8 @@ fn settings() -> services::Config {
 /// The writes of a cluster of one member that stores some keys, and a backup after each key.
 fn workload() -> (Vec<(Write, Commit)>, Vec<Backup>) {
     let (mut now, mut writes, mut backups) = (Duration::ZERO, Vec::new(), Vec::new());
-    let member = Member::new(member::Config::for_nodes(&[NODE]), member::Identity::new(NODE, 1), now).unwrap();
+    let ring = member::Config::for_nodes(&[NODE]).without_quorum();
+    let member = Member::new(ring, member::Identity::new(NODE, 1), now).unwrap();
     let mut one = Ensemble::new(member, settings(), Identity::new(NODE, 1).with_commit(None), now).unwrap();
     for key in ["a", "b", "c", "d"] {
         one.request(now, Request::write(Batch::new().put(key, "value")));

@@ -167,14 +167,14 @@ impl NodeConfig {
     /// The ring member of this node, which continues from the two numbers that it has stored.
     pub(crate) fn member(&self, ring_sequence: u64, tracked_votes: u32, now: Duration) -> Result<Member, NodeError> {
         let invalid = |e: &dyn std::fmt::Display| NodeError::Corosync(e.to_string());
-        let quorum = self.quorum(tracked_votes)?;
+        let quorum = self.quorum(tracked_votes)?.map_or(member::Voting::Off, member::Voting::Corosync);
         let identity = Identity {
             ring_sequence,
             tracked_votes,
             process_id: self.process_id,
             ..Identity::new(NodeId(self.id), self.seed)
         };
-        let mut config = member::Config::of(&self.totem, quorum);
+        let mut config = member::Config { quorum, ..member::Config::of(&self.totem, None) };
         if let Some(buffer_size) = self.receive_room {
             config.ring = config.ring.within_room(buffer_size);
         }
@@ -183,6 +183,7 @@ impl NodeConfig {
             Some(links) => Member::over_links(config, identity, Knet::with_ports(links, self.ports.clone(), now), now),
         }
         .map_err(|e| invalid(&e))?;
+        member.rely_on_storage();
         member.with_votes(quorum::VoteQuorum::require_agreement);
         member.accelerate(self.totem.accelerated_window());
         member.introduce(NodeList::of(&self.totem, &self.ports));

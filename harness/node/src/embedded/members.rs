@@ -19,7 +19,6 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use totem_core::config::Config;
 use totem_core::member::NodeList;
-use totem_core::quorum::Roster;
 use totem_core::ring::Guarantee;
 
 const PATH: &str = "/members";
@@ -319,7 +318,6 @@ impl Host for Machine<'_> {
         // Before the reload, which keeps the ports of the members that it knows.
         member.introduce(NodeList::of(&totem, &ports));
         member.reconfigure(now, &totem).map_err(io::Error::other)?;
-        member.with_votes(|votes| votes.reconfigure(&totem.quorum, Roster::of(&totem)));
         node.services.set_ports(ports);
         node.reconfigure(&totem);
         self.files.in_use = self.files.written.clone();

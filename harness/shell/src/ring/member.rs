@@ -437,7 +437,7 @@ fn reload(read: Result<Rereading, String>, handler: &mut Desk, driver: &mut Ring
             if let Some(log) = &mut session.logger {
                 log.reconfigure(&config);
             }
-            session.events.extend(handler.replace_config(config, driver.member()));
+            session.events.extend(handler.replace_config(config));
         }
         Err(e) => session.complain(&format!("Unable to reload config file: {e}")),
     }

@@ -96,7 +96,8 @@ impl Simulation {
         let now = host.clock.local(self.now);
         let identity = member::Identity::new(id(at), host.config.seed.wrapping_add(u64::from(host.boot)));
         let identity = member::Identity { ring_sequence: host.copies.ring_sequence, ..identity };
-        let member = Member::new(config, identity, now).expect("these nodes and timers work");
+        let mut member = Member::new(config.without_quorum(), identity, now).expect("these nodes and timers work");
+        member.rely_on_storage();
         let run = Identity::new(id(at), u64::from(host.boot));
         let mut ensemble = Ensemble::new(member, Config::new(nodes), run, now).expect("these voters work");
         let states = &self.builder.states;

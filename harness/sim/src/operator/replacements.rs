@@ -2,7 +2,6 @@
 
 use crate::scenario::Event;
 use crate::{Kind, NodeIx, Simulation};
-use totem_core::quorum::Roster;
 
 impl Simulation {
     /// All other nodes take a node out of their lists. Its own list stays as it is.
@@ -34,10 +33,7 @@ impl Simulation {
             self.list(at, &names);
             let config = self.hosts[at].config.totem.clone();
             let mut refusal = None;
-            self.with_ring(at, |ring, now| match ring.member().reconfigure(now, &config) {
-                Ok(_) => _ = ring.member().with_votes(|votes| votes.reconfigure(&config.quorum, Roster::of(&config))),
-                Err(error) => refusal = Some(error),
-            });
+            self.with_ring(at, |ring, now| refusal = ring.member().reconfigure(now, &config).err());
             match refusal {
                 Some(error) => self.note(Some(at), Kind::Fault, format!("cannot reload its configuration: {error}")),
                 None => {

@@ -129,6 +129,7 @@ impl Node {
         let identity = Identity { ring_sequence, process_id, ..Identity::new(self.id, rng.random()) };
         let votes = Options::at_start(&config.quorum, Roster::of(&config), 0, &mut Vec::new()).unwrap();
         let mut member = Member::over_links(member::Config::of(&config, Some(votes)), identity, links, now).unwrap();
+        member.rely_on_storage();
         member.with_votes(VoteQuorum::require_agreement);
         member.introduce(NodeList::of(&config, &BTreeMap::new()));
         member.join(admin::group()).unwrap();
@@ -246,7 +247,6 @@ impl Host for Machine<'_> {
         (ring.config, ring.conf) = (parse(&version.conf, ring.member.node()), version.conf.clone());
         ring.member.with_links(now, |links| links.hand_over(interface_mtu()));
         ring.member.reconfigure(now, &ring.config).unwrap();
-        ring.member.with_votes(|votes| votes.reconfigure(&ring.config.quorum, Roster::of(&ring.config)));
         if !ring.uses(&version) {
             let protection = protection(&ring.config, &version.key);
             let key = ring.member.with_links(now, |links| links.load_protection(now, protection)).unwrap();

@@ -276,7 +276,8 @@ impl Member {
         let Some(fast_path) = &self.fast_path else { return };
         let ((to, group), (ring, seq)) = (fast_path.group.clone(), self.place);
         let pid = fast_path.members.get(&from).copied().unwrap_or_default();
-        self.outputs.push_back(Output::Message { to, group, from, pid, ring, seq, payload });
+        let transitional = self.transitional.is_some();
+        self.outputs.push_back(Output::Message { to, group, from, pid, ring, seq, transitional, payload });
     }
 
     // ---- the term ----------------------------------------------------------------------------------------------

@@ -159,6 +159,11 @@ pub struct Lists {
 }
 
 impl Lists {
+    /// Whether this member tells its list to the others.
+    pub(super) fn is_introduced(&self) -> bool {
+        self.own.is_some()
+    }
+
     pub(super) fn name(&self, node: NodeId) -> String {
         let own = self.own.iter().map(|own| &own.list.nodes);
         let mut lists = own.chain(self.known.values().filter_map(|known| known.nodes.as_deref()));

@@ -120,8 +120,8 @@ impl World {
     pub(super) fn start(&mut self, at: usize) {
         let (setup, file, now) = (self.router.setup, self.config(at), self.net.now);
         let mut config = member::Config::of(&file, None);
-        if setup.purpose != Use::Fleet {
-            config = config.majority();
+        if setup.purpose == Use::Fleet {
+            config = config.without_quorum();
         }
         let timing = Timing::brief(&config.ring.timers);
         let ring_sequence = self.fresh_sequence();
@@ -134,6 +134,7 @@ impl World {
                 Settings { config: file.clone(), protection: None, interface_mtu, seed: self.net.rng.random() };
             Member::over_links(config, identity, Knet::new(settings, now), now).unwrap()
         };
+        member.rely_on_storage();
         member.introduce(NodeList::of(&file, &BTreeMap::new()));
         let mut signs = Signs::default();
         signs.silence = setup.purpose == Use::PowerSwitch;

@@ -144,7 +144,8 @@ impl World {
             ring_sequence: machine.disk.ring_sequence,
             ..member::Identity::new(node, self.net.seed)
         };
-        let member = Member::new(self.member.clone(), identity, now).unwrap();
+        let mut member = Member::new(self.member.clone().without_quorum(), identity, now).unwrap();
+        member.rely_on_storage();
         let files = &machine.disk.files;
         let commit = files.commit().filter(|_| !self.ignores_commits);
         let mut identity = Identity::new(node, run).with_stored(files.state.clone().into()).with_commit(commit);

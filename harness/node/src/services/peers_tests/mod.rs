@@ -113,6 +113,7 @@ impl Ash {
             pid: 9,
             ring: RING,
             seq: 1,
+            transitional: false,
             payload,
         });
     }
