@@ -99,8 +99,9 @@ fn reads_without_a_replica_fail_after_the_request_timeout() {
         reads.with(|reads| *reads += 1);
         std::future::pending().await
     };
-    for empty in [&NODES[..1], &NODES[..2]] {
-        let mut test = fleet_of(program, move |reads| assert_eq!(*reads as usize, 3 + empty.len()));
+    let checks: [fn(&mut u32); 2] = [|reads| assert_eq!(*reads, 4), |reads| assert_eq!(*reads, 5)];
+    for (empty, check) in [&NODES[..1], &NODES[..2]].into_iter().zip(checks) {
+        let mut test = fleet_of(program, check);
         test = NODES.into_iter().fold(test, |test, node| test.at(SECONDS(6), Event::Crash(node.into())));
         for node in empty {
             test = test.at(SECONDS(7), Event::Erase((*node).into())).at(SECONDS(8), Event::Boot((*node).into()));
