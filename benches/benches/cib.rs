@@ -40,7 +40,7 @@ fn whole(c: &mut Criterion) {
     group.bench_function("validate", |b| b.iter(|| schema::validate(black_box(doc)).expect("valid")));
 
     group.throughput(Throughput::Elements(1));
-    group.bench_function("xpath by id", |b| b.iter(|| doc.select(black_box("//primitive[@id='rsc5000']"))));
+    group.bench_function("xpath by id", |b| b.iter(|| doc.select_or_empty(black_box("//primitive[@id='rsc5000']"))));
     group.bench_function("apply one change", |b| {
         let patch = patch::diff(doc, changed, Ordered::Yes).expect("one change");
         b.iter_batched_ref(|| doc.clone(), |doc| patch.apply(doc).expect("it fits"), PerIteration);

@@ -56,6 +56,6 @@ fn check_patch(mut copy: Document, outcome: &Outcome, cib: &Cib) -> &'static str
 fn has_ambiguous_path(patch: &Patch, doc: &Document) -> bool {
     patch.changes().any(|change| {
         let mut ends = change.path.match_indices('/').skip(1).map(|(end, _)| end).chain([change.path.len()]);
-        ends.any(|end| doc.select(&change.path[..end]).len() > 1)
+        ends.any(|end| doc.select_or_empty(&change.path[..end]).len() > 1)
     })
 }

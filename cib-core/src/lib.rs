@@ -2,23 +2,31 @@
 //! made of one.
 //!
 //! ```
-//! use cib_core::{Diff, Document, diff, merge};
+//! use cib_core::{Choice, Conflict, Diff, Document, diff, merge};
 //!
 //! let base: Document = "<site><motd>hello</motd><db port='5432'/></site>".parse()?;
-//! let ours: Document = "<site><motd>welcome</motd><db port='5432'/></site>".parse()?;
-//! let theirs: Document = "<site><motd>hello</motd><db port='6432'/></site>".parse()?;
-//! let merged = merge(&base, &ours, &theirs)?; // or an error that names what both changed
+//! let ours: Document = "<site><motd>welcome</motd><db port='5433'/></site>".parse()?;
+//! let theirs: Document = "<site><motd>hi</motd><db port='6432'/></site>".parse()?;
+//! let choose = |it: &Conflict| if it.path == "/site/db/@port" { Choice::Theirs } else { Choice::Ours };
+//! let merged = merge(&base, &ours, &theirs).or_else(|conflicts| conflicts.resolve(choose))?;
 //!
 //! let (message, mut copy) = (diff(&base, &merged).to_string(), base.clone());
-//! message.parse::<Diff>()?.apply(&mut copy)?; // gives `merged` or an error, never anything else
-//! assert_eq!(copy, merged);
+//! let received: Diff = message.parse()?;
+//! for edit in received.edits() {
+//!     println!("{edit}: {:?} to {:?}", edit.old, edit.new); // modify /site/motd/text(): Some("hello") to ...
+//! }
+//! received.apply(&mut copy)?; // gives `merged` or an error, never anything else
+//! assert_eq!(copy, "<site><motd>welcome</motd><db port='6432'/></site>".parse()?);
+//! received.invert()?.apply(&mut copy)?;
+//! assert_eq!(copy, base);
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
 //! - [`Document`] is any XML, to read, search with XPath and change. It keeps elements, attributes, text and comments
 //!   in their order, but no blanks that stand alone between tags, and no processing instructions.
-//! - [`diff`] makes a [`Diff`], and [`merge`] a document or [`Conflicts`]. Changes of a CIB that are valid alone but
-//!   [not together](ConflictKind) are a conflict, too.
+//! - [`diff`] makes a [`Diff`], with old and new values, and [`merge`] a document or [`Conflicts`] to
+//!   [resolve](Conflicts::resolve). Changes of a CIB that are valid alone but [not together](ConflictKind) are a
+//!   conflict, too.
 //! - [`Cib`] is a cluster's document, with versions, a schema and Pacemaker's operations. [`crmsh`] reads and prints it
 //!   in the language of administrators, [`patch`] has Pacemaker's patch sets and digests, and [`replica`] keeps its
 //!   copies equal.
@@ -58,8 +66,9 @@ pub mod xml;
 pub use {
     cib::Cib,
     patch::PatchError,
-    patch::conflict::{Conflict, ConflictKind, Conflicts},
-    patch::exact::{Diff, Edit, diff},
+    patch::conflict::{Choice, Conflict, ConflictKind, Conflicts},
+    patch::edit::{AttributeEdit, Edit},
+    patch::exact::{Diff, diff},
     patch::merge::merge,
     xml::{Document, XmlError, XmlNode},
 };

@@ -24,7 +24,7 @@ macro_rules! as_text {
 
 as_text! {
     Document: Document::write, Document::parse;
-    Cib: Cib::write, Cib::parse;
+    Cib: Cib::write, Cib::parse_without_schema;
     Diff: Diff::to_string, str::parse::<Diff>;
     Patch: Patch::write, parse_patch;
 }

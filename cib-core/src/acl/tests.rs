@@ -6,7 +6,7 @@ const ON: &str =
 
 /// `guest` and `other` may write everything, and `guest` has the role `limits` as well.
 fn cib(options: &str, acls: &str) -> Cib {
-    Cib::parse(&format!(
+    Cib::parse_without_schema(&format!(
         r#"<cib validate-with="none" epoch="1"><configuration><crm_config>{options}</crm_config>
         <nodes><node id="1" uname="n1"/></nodes><resources><primitive id="p1" type="a"/><primitive id="q" type="b"/>
         </resources><acls><acl_role id="all"><acl_permission id="w" kind="write" xpath="/cib"/></acl_role>

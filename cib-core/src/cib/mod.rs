@@ -13,8 +13,8 @@
 //! let outcome = cib.perform(&create, Holder::Member);
 //! assert_eq!(outcome.result, Ok(()));
 //! assert_eq!(cib.version().to_string(), "0.1.0");
-//! assert_eq!(cib.select("//obj_ref").len(), 1);
-//! # Ok::<(), cib_core::xml::XmlError>(())
+//! assert_eq!(cib.select("//obj_ref")?.len(), 1);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
 mod brief;
@@ -24,6 +24,7 @@ mod editor;
 pub mod moves;
 mod operations;
 pub mod pairs;
+mod parse;
 pub mod peer;
 mod perform;
 pub mod presence;
@@ -36,6 +37,7 @@ pub mod settings;
 pub(crate) mod version;
 
 pub use code::{Code, exit_text};
+pub use parse::ParseError;
 pub(crate) use perform::PatchScope;
 pub use perform::{FEATURE_SET, Holder, Outcome};
 pub use request::{CallOptions, Operation, Request};
@@ -49,7 +51,7 @@ use std::sync::OnceLock;
 use self::children::ChildIndex;
 use crate::patch::digest;
 use crate::schema;
-use crate::xml::{Document, Found, Limits, XmlError};
+use crate::xml::Document;
 
 /// One copy of the cluster information base. It can be read like a [`Document`], and is changed by requests.
 #[derive(Clone, Debug)]
@@ -83,12 +85,7 @@ impl Cib {
         Cib::of(empty(None, 0))
     }
 
-    /// Parses a CIB. Text between its elements is dropped.
-    pub fn parse(text: &str) -> Result<Cib, XmlError> {
-        Ok(Cib::of(Document::parse_with(text, &Limits::file())?))
-    }
-
-    /// Makes a CIB of a document. Text between its elements is dropped.
+    /// Makes a CIB of a document, without checking it. Text between its elements is dropped.
     pub fn from_document(mut doc: Document) -> Cib {
         doc.drop_text();
         Cib::of(doc)
@@ -144,11 +141,6 @@ impl Cib {
         let acl = crate::acl::Acl::for_user(self, request.user.as_deref(), &request.groups)?;
         let is_checked = request.operation.modifies() && acl.is_stricter_than_copies(self);
         is_checked.then(|| self.clone().perform(request, Holder::File).result.err())?
-    }
-
-    /// The matches of an XPath.
-    pub fn select(&self, xpath: &str) -> Vec<Found<'_>> {
-        self.doc.select(xpath)
     }
 
     /// Executes a request. After a failure the document is as before [CB-6.2].

@@ -206,7 +206,7 @@ mod tests {
     fn written(order: &Order<'_>) -> String {
         let mut cib = empty(None, 1);
         order.give(&mut cib);
-        cib.write_node(locations(&cib).next().unwrap(), Style::Compact)
+        cib.write_node(locations(&cib).next().unwrap(), Style::PacemakerCompact)
     }
 
     #[test]

@@ -53,7 +53,7 @@ pub(super) enum Match {
 }
 
 pub(super) fn matches(doc: &Document, xpath: &str) -> Vec<Match> {
-    let found = doc.select(xpath).into_iter();
+    let found = doc.select_or_empty(xpath).into_iter();
     let own = |f| match f {
         Found::Document => Match::Document,
         Found::Node(n) => Match::Node(n),
@@ -395,7 +395,7 @@ fn raise(editor: &mut Editor<'_>, name: &str) {
 
 pub(super) fn patch(editor: &mut Editor<'_>, request: &Request) -> Done {
     let Some(input) = &request.input else { return Err(Code::Einval.into()) };
-    let patch = Patch::from_document(input.clone());
+    let patch = Patch::from_pacemaker(input.clone());
     patch.check_version(editor.doc).map_err(|e| e.code())?;
     if editor.permissions.is_some() {
         // Permissions are checked on the result of the whole patch set.

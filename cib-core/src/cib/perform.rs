@@ -342,17 +342,17 @@ mod tests {
         let mut refused = 0;
         for i in 0..4 {
             let deep = format!("<a id='a{i}'>{}{}</a>", "<b>".repeat(100), "</b>".repeat(100));
-            let deepest = cib.select("//b[not(*)]").len();
+            let deepest = cib.select_or_empty("//b[not(*)]").len();
             let request = Request::new(Operation::Create).input(Document::parse(&deep).unwrap());
             // Below the deepest element so far, if there is one.
             let parent = if deepest == 0 { "//status" } else { "//b[not(*)]" };
-            let n = cib.select(parent)[0].element().unwrap();
+            let n = cib.select_or_empty(parent)[0].element().unwrap();
             let mut wrapper = cib.fragment(n);
             wrapper.copy(wrapper.root(), request.input.as_ref().unwrap(), request.input.as_ref().unwrap().root());
             let result =
                 cib.perform(&Request::new(Operation::Replace).xpath(parent).input(wrapper), Holder::Member).result;
             refused += usize::from(result == Err(Code::Einval));
-            assert!(Cib::parse(&cib.write()).is_ok());
+            assert!(Cib::parse_without_schema(&cib.write()).is_ok());
         }
         assert_eq!(refused, 2);
         for i in 0..3 {

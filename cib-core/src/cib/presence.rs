@@ -76,13 +76,13 @@ fn translate_digest(cib: &Document, input: &mut Document) {
     if input.attr(input.root(), "digest").is_none() {
         return;
     }
-    let (patch, mut result) = (Patch::from_document(input.clone()), cib.clone());
+    let (patch, mut result) = (Patch::from_pacemaker(input.clone()), cib.clone());
     to_words(&mut result);
     if result == *cib || patch.apply(&mut result).is_err() {
         return;
     }
     input.remove_attr(input.root(), "digest");
-    let (patch, mut result) = (Patch::from_document(input.clone()), cib.clone());
+    let (patch, mut result) = (Patch::from_pacemaker(input.clone()), cib.clone());
     if patch.apply(&mut result).is_ok() {
         *input = patch.with_digest(&result).document().clone();
     }

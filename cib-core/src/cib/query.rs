@@ -38,7 +38,7 @@ fn bare(doc: &Document, n: XmlNode) -> Document {
 }
 
 fn by_xpath(doc: &Document, xpath: &str, options: CallOptions) -> Result<Document, Code> {
-    let found = doc.select(xpath);
+    let found = doc.select_or_empty(xpath);
     if found.is_empty() {
         return Err(Code::Enxio);
     }

@@ -65,6 +65,9 @@ pub enum PatchError {
     /// The document is not the one from which the [`Diff`](crate::Diff) was made.
     #[error("the document is not the one from which this diff was made")]
     OtherSource,
+    /// The [`Diff`](crate::Diff) lacks the old values, because 0.6.0 or earlier has written it.
+    #[error("the change at {0} has no old value, so it cannot be inverted")]
+    NoOldValue(String),
     /// The text of a [`Diff`](crate::Diff) is not XML.
     #[error(transparent)]
     Xml(#[from] XmlError),

@@ -148,7 +148,7 @@ impl Changes {
             }
         }
         self.walk(new, &mut doc);
-        Some(Patch::from_document(doc))
+        Some(Patch::from_pacemaker(doc))
     }
 
     /// The nodes to visit: changed ones and all their ancestors.

@@ -2,6 +2,8 @@
 
 use core::fmt;
 
+use super::choices::Choices;
+use super::merge::run;
 use crate::schema::Problem;
 use crate::xml::Document;
 
@@ -55,17 +57,42 @@ impl ConflictKind {
     }
 }
 
+/// The side whose version [resolves](Conflicts::resolve) a conflict.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Choice {
+    /// Take [`Conflict::ours`].
+    Ours,
+    /// Take [`Conflict::theirs`].
+    Theirs,
+}
+
+impl Choice {
+    pub(super) const BOTH: [Choice; 2] = [Choice::Ours, Choice::Theirs];
+
+    /// Of the base, our and their version: the base, the chosen and the other version.
+    pub(super) fn order<T>(self, [base, ours, theirs]: [T; 3]) -> [T; 3] {
+        if self == Choice::Ours { [base, ours, theirs] } else { [base, theirs, ours] }
+    }
+
+    /// Of the base, our and their version: the chosen one.
+    pub(super) fn pick<T>(self, versions: [T; 3]) -> T {
+        let [_, chosen, _] = self.order(versions);
+        chosen
+    }
+}
+
 /// The error of [`merge`](crate::merge): one or more [`Conflict`]s, displayed one in a line. It can be used as a slice
 /// of them.
 #[derive(Clone)]
 pub struct Conflicts {
     pub(super) all: Vec<Conflict>,
-    pub(super) ours: Box<Document>,
+    /// The base, our and their document.
+    pub(super) docs: Box<[Document; 3]>,
 }
 
 impl Conflicts {
-    /// The merged document, with our version wherever there is a conflict. To prefer theirs, merge with the sides
-    /// swapped.
+    /// The merged document, with our version wherever there is a conflict.
     ///
     /// An element with a unique id that both sides have kept is in the result once. If they moved it into or out of
     /// something that is in conflict, it stays where we have it.
@@ -73,7 +100,21 @@ impl Conflicts {
     /// Where a CIB would be invalid, it has our version of the whole resources, constraints and other objects involved.
     /// If that is not enough, it has our whole configuration.
     pub fn prefer_ours(self) -> Document {
-        *self.ours
+        run(self.docs.each_ref(), Choices::default()).document
+    }
+
+    /// The merged document, with the side that `choose` picks for each conflict. What
+    /// [`prefer_ours`](Self::prefer_ours) says about our side holds for the chosen one.
+    ///
+    /// A choice can cause a further conflict, such as a constraint on a resource whose deletion was chosen. `choose`
+    /// gets those too. So if both sides are valid CIBs, the result is one.
+    ///
+    /// # Errors
+    /// The conflicts whose choices contradict each other, such as to keep a resource and to delete it. Resolving these
+    /// starts again with all conflicts. Choosing the same side throughout never fails.
+    pub fn resolve(self, mut choose: impl FnMut(&Conflict) -> Choice) -> Result<Document, Conflicts> {
+        let merged = run(self.docs.each_ref(), Choices::of(&mut choose));
+        if merged.contradictory { Err(Conflicts { all: merged.conflicts, ..self }) } else { Ok(merged.document) }
     }
 }
 

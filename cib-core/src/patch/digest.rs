@@ -180,7 +180,10 @@ mod tests {
     fn one_pass_gives_text_and_digest() {
         let text = "<x id='r &amp; &#10;s'><!-- a\n  b --><a id='1'/><b><c/>t<![CDATA[ u ]]></b></x>";
         let doc = Document::parse(text).unwrap();
-        assert_eq!(written_and_on_disk(&doc), (doc.write_node(doc.root(), crate::xml::Style::Pretty), on_disk(&doc)));
+        assert_eq!(
+            written_and_on_disk(&doc),
+            (doc.write_node(doc.root(), crate::xml::Style::PacemakerPretty), on_disk(&doc))
+        );
     }
 
     #[test]

@@ -1,19 +1,21 @@
 //! Keeps a conflict from losing or doubling an element.
 //!
 //! A merge sees a move as a removal and an addition. If a conflict overrules only one of the two, the element is in the
-//! result twice or not at all. It then returns to the place that it has on our side.
+//! result twice or not at all. It then returns to the place that it has on the chosen side.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::choices::{Choices, Identity};
+use super::conflict::Choice;
 use super::pairing::{Hashed, pair};
 use super::validity::{ancestors, defined_id, elements};
 use crate::xml::{Document, XmlNode};
 
-/// How often single elements are put back before our whole document is taken.
+/// How often single elements are put back before the whole document of a side is taken.
 const MAX_ROUNDS: usize = 8;
 
 /// The elements below the root that have an id, by name and id. In a CIB, references and the status only repeat ids.
-pub(super) fn by_id(doc: &Document) -> BTreeMap<(&str, &str), Vec<XmlNode>> {
+pub(super) fn by_id(doc: &Document) -> BTreeMap<Identity<'_>, Vec<XmlNode>> {
     let identified: Vec<_> = match doc.name(doc.root()) {
         "cib" => elements(doc).filter(|&n| defined_id(doc, n).is_some()).collect(),
         _ => doc.descendants(doc.root()).collect(),
@@ -25,13 +27,22 @@ pub(super) fn by_id(doc: &Document) -> BTreeMap<(&str, &str), Vec<XmlNode>> {
     all
 }
 
-/// Puts back our elements that `merged` lacks although they did not delete them, with any missing ancestors.
-pub(super) fn restore_lost(docs: [&Document; 3], merged: &mut Document) {
+/// Puts back the chosen side's elements that `merged` lacks although the other side did not delete them, with any
+/// missing ancestors.
+pub(super) fn restore_lost(docs: [&Document; 3], merged: &mut Document, choices: &Choices<'_, '_>) {
+    for choice in Choice::BOTH.into_iter().filter(|&choice| choices.unanimous().is_none_or(|all| all == choice)) {
+        restore_ours(choice.order(docs), merged, |id| choices.owner(id) == choice);
+    }
+}
+
+/// The same for the second of the documents, and the elements that are `wanted`.
+fn restore_ours(docs: [&Document; 3], merged: &mut Document, wanted: impl Fn(Identity<'_>) -> bool) {
     let ([_, ours, _], [in_base, in_ours, in_theirs]) = (docs, docs.map(by_id));
     let present = by_id(merged);
     let is_lost = |id| !present.contains_key(id) && (in_theirs.contains_key(id) || !in_base.contains_key(id));
     let is_unique = |id| [&in_base, &in_ours, &in_theirs].iter().all(|all| all.get(id).is_none_or(|it| it.len() == 1));
-    let lost = in_ours.iter().filter(|(id, _)| is_lost(*id) && is_unique(*id)).flat_map(|(_, copies)| copies);
+    let lost = in_ours.iter().filter(|(id, _)| is_lost(*id) && is_unique(*id) && wanted(**id));
+    let lost = lost.flat_map(|(_, copies)| copies);
     let needed: BTreeSet<_> = lost.flat_map(|&n| ancestors(ours, n)).collect();
     let partners = partners(ours, merged);
     for (&parent, &target) in partners.iter().filter(|(parent, _)| needed.contains(parent)) {
@@ -46,25 +57,31 @@ pub(super) fn restore_lost(docs: [&Document; 3], merged: &mut Document) {
     }
 }
 
-/// Leaves only our copy of each element that all three documents have once.
-pub(super) fn remove_doubles(docs: [&Document; 3], merged: &mut Document) {
-    let ([_, ours, _], sides) = (docs, docs.map(by_id));
+/// Leaves only the chosen side's copy of each element that all three documents have once. Returns false if choices of
+/// different sides make that impossible.
+pub(super) fn remove_doubles(docs: [&Document; 3], merged: &mut Document, choices: &Choices<'_, '_>) -> bool {
+    let sides = docs.map(by_id);
     for _ in 0..MAX_ROUNDS {
         let mut doubled = by_id(merged);
         doubled.retain(|id, copies| copies.len() > 1 && sides.iter().all(|all| all.get(id).map(Vec::len) == Some(1)));
         if doubled.is_empty() {
-            return;
+            return true;
         }
-        let in_our_place: BTreeSet<_> = partners(ours, merged).into_values().collect();
-        for n in doubled.into_values().flatten().collect::<Vec<_>>() {
-            if merged.is_alive(n) && !in_our_place.contains(&n) {
+        let in_place = docs.map(|doc| partners(doc, merged).into_values().collect::<BTreeSet<_>>());
+        let mut misplaced = Vec::new();
+        for (id, copies) in doubled {
+            let in_place = choices.owner(id).pick(in_place.each_ref());
+            misplaced.extend(copies.into_iter().filter(|n| !in_place.contains(n)));
+        }
+        for n in misplaced {
+            if merged.is_alive(n) {
                 merged.remove(n);
             }
         }
-        // They may have moved other elements into their copy.
-        restore_lost(docs, merged);
+        // Other elements may have been moved into those copies.
+        restore_lost(docs, merged, choices);
     }
-    merged.clone_from(ours);
+    choices.unanimous().map(|choice| merged.clone_from(choice.pick(docs))).is_some()
 }
 
 /// For each of our nodes, the node with the same path in `merged`, if there is one.

@@ -1,15 +1,18 @@
 //! The three-way merge of documents.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::address::Addresses;
-use super::conflict::{Conflict, ConflictKind, Conflicts};
+use super::choices::Choices;
+use super::conflict::{Choice, Conflict, ConflictKind, Conflicts};
 use super::digest::TRACKING;
+use super::edit::content;
 use super::identity::{self, by_id};
 use super::pairing::{Hashed, key, pair, tally};
 use super::validity;
 use crate::cib::{VERSION_ATTRIBUTES, Version};
-use crate::xml::{Document, Kind, Style, XmlNode};
+use crate::xml::{Document, Kind, XmlNode};
 
 const BASE: usize = 0;
 const OURS: usize = 1;
@@ -45,10 +48,28 @@ type Versions = [Option<XmlNode>; 3];
 ///
 /// If there is none of these, and both sides are CIBs that follow their schema: up to 100 defects that the result would
 /// have and neither side has. [`ConflictKind`] lists them.
+///
+/// [`Conflicts::resolve`] makes a document of the error.
 pub fn merge(base: &Document, ours: &Document, theirs: &Document) -> Result<Document, Conflicts> {
     let docs = [base, ours, theirs].map(Document::with_joined_text);
-    let docs = SIDES.map(|side| &*docs[side]);
-    let result = Document::new(ours.name(ours.root()));
+    let Merged { document, conflicts, .. } = run(SIDES.map(|side| &*docs[side]), Choices::default());
+    if conflicts.is_empty() {
+        return Ok(document);
+    }
+    Err(Conflicts { all: conflicts, docs: Box::new(docs.map(Cow::into_owned)) })
+}
+
+/// The outcome of one run of a merge.
+pub(super) struct Merged {
+    pub(super) document: Document,
+    pub(super) conflicts: Vec<Conflict>,
+    /// Whether no document fits the choices for these conflicts. That needs choices of both sides.
+    pub(super) contradictory: bool,
+}
+
+/// Merges the base, our and their document, whose texts are joined.
+pub(super) fn run<'a>(docs: [&'a Document; 3], choices: Choices<'a, '_>) -> Merged {
+    let result = Document::new(docs[OURS].name(docs[OURS].root()));
     let mut merge = Merge {
         docs,
         hashed: docs.map(Hashed::new),
@@ -56,26 +77,35 @@ pub fn merge(base: &Document, ours: &Document, theirs: &Document) -> Result<Docu
         open: [(docs.map(Document::root), result.root())].into(),
         result,
         conflicts: Vec::new(),
+        choices,
     };
     while let Some((elements, target)) = merge.open.pop_front() {
         merge.tag(elements, target);
         merge.children(elements, target);
     }
     let doubled = merge.moved_apart();
-    let Merge { mut result, mut conflicts, .. } = merge;
-    if conflicts.is_empty() {
-        conflicts = validity::enforce(docs, &mut result);
-        if conflicts.is_empty() && !doubled.is_empty() {
-            identity::remove_doubles(docs, &mut result);
-            conflicts = doubled;
-        }
-    } else {
-        identity::restore_lost(docs, &mut result);
-        // These defects are not reported: the result may be invalid only because our side was taken in a conflict.
-        validity::enforce(docs, &mut result);
-        identity::remove_doubles(docs, &mut result);
+    let had_conflicts = !merge.conflicts.is_empty();
+    if had_conflicts {
+        identity::restore_lost(docs, &mut merge.result, &merge.choices);
     }
-    if conflicts.is_empty() { Ok(result) } else { Err(Conflicts { all: conflicts, ours: Box::new(result) }) }
+    let defects = match validity::enforce(docs, &mut merge.result, &mut merge.choices) {
+        Ok(defects) => defects,
+        Err(conflicts) => return Merged { document: merge.result, conflicts, contradictory: true },
+    };
+    // After other conflicts the defects are not reported: they may be due only to the side that was taken there.
+    if !had_conflicts && !defects.is_empty() {
+        return Merged { document: merge.result, conflicts: defects, contradictory: false };
+    }
+    if !had_conflicts {
+        doubled.into_iter().for_each(|(conflict, versions)| _ = merge.conflict_of_nodes(conflict, versions));
+    }
+    let Merge { result: mut document, conflicts, choices, .. } = merge;
+    let contradictory = !conflicts.is_empty() && !identity::remove_doubles(docs, &mut document, &choices);
+    Merged { document, conflicts, contradictory }
+}
+
+fn both_changed(path: String, [base, ours, theirs]: [Option<String>; 3]) -> Conflict {
+    Conflict { kind: ConflictKind::BothChanged, path, base, ours, theirs }
 }
 
 /// The side whose version has all changes; `None` if both have changes of their own.
@@ -111,7 +141,7 @@ fn interleave<T: Ord + Copy>(leading: &[T], other: &[T]) -> Vec<T> {
     all
 }
 
-struct Merge<'a> {
+struct Merge<'a, 'c> {
     docs: [&'a Document; 3],
     hashed: [Hashed<'a>; 3],
     paths: [Addresses<'a>; 3],
@@ -119,9 +149,10 @@ struct Merge<'a> {
     open: VecDeque<([XmlNode; 3], XmlNode)>,
     result: Document,
     conflicts: Vec<Conflict>,
+    choices: Choices<'a, 'c>,
 }
 
-impl<'a> Merge<'a> {
+impl<'a> Merge<'a, '_> {
     /// Merges the name and the attributes of an element.
     fn tag(&mut self, elements: [XmlNode; 3], target: XmlNode) {
         let docs = self.docs;
@@ -152,14 +183,24 @@ impl<'a> Merge<'a> {
     fn value(&mut self, element: XmlNode, step: &str, values: [Option<&'a str>; 3]) -> Option<&'a str> {
         values[winner(|a, b| values[a] == values[b]).unwrap_or_else(|| {
             let path = self.paths[BASE].of(element) + step;
-            self.conflict(path, values.map(|value| value.map(str::to_owned)))
+            self.conflict(both_changed(path, values.map(|value| value.map(str::to_owned)))).pick(SIDES)
         })]
     }
 
-    /// Notes a conflict, and returns the side that is taken for the time being.
-    fn conflict(&mut self, path: String, [base, ours, theirs]: [Option<String>; 3]) -> usize {
-        self.conflicts.push(Conflict { kind: ConflictKind::BothChanged, path, base, ours, theirs });
-        OURS
+    /// Notes a conflict, and returns the side that is taken.
+    fn conflict(&mut self, conflict: Conflict) -> Choice {
+        let choice = self.choices.ask(|| conflict.clone());
+        self.conflicts.push(conflict);
+        choice
+    }
+
+    /// The same for a conflict over whole nodes, whose choice also holds for the elements in them.
+    fn conflict_of_nodes(&mut self, conflict: Conflict, versions: Versions) -> Choice {
+        let choice = self.conflict(conflict);
+        for (doc, n) in [OURS, THEIRS].into_iter().filter_map(|side| Some((self.docs[side], versions[side]?))) {
+            self.choices.assign(doc, n, choice);
+        }
+        choice
     }
 
     fn children(&mut self, parents: [XmlNode; 3], target: XmlNode) {
@@ -176,8 +217,9 @@ impl<'a> Merge<'a> {
                     continue;
                 }
                 (None, _) => {
-                    let path = self.path(child);
-                    self.conflict(path, SIDES.map(|side| child[side].map(|n| content(docs[side], n))))
+                    let contents = SIDES.map(|side| child[side].map(|n| content(docs[side], n)));
+                    let conflict = both_changed(self.path(child), contents);
+                    self.conflict_of_nodes(conflict, child).pick(SIDES)
                 }
             };
             if let Some(n) = child[side] {
@@ -243,7 +285,7 @@ impl<'a> Merge<'a> {
             let path = self.paths[BASE].of(parent);
             let mut step = |child: &Versions| self.path(*child).split_off(path.len() + 1);
             let orders = SIDES.map(|side| Some(common(side).map(&mut step).collect::<Vec<_>>().join(", ")));
-            self.conflict(path, orders)
+            self.conflict(both_changed(path, orders)).pick(SIDES)
         })
     }
 
@@ -252,7 +294,7 @@ impl<'a> Merge<'a> {
     ///
     /// Returns the conflicts of elements that the result has twice because it has their parent twice. These count only
     /// if there is no other conflict, which would name the cause better.
-    fn moved_apart(&mut self) -> Vec<Conflict> {
+    fn moved_apart(&mut self) -> Vec<(Conflict, Versions)> {
         let mut doubled = Vec::new();
         let (docs, merged) = (self.docs, self.result.clone());
         let (found, in_result) = (docs.map(by_id), by_id(&merged));
@@ -268,23 +310,18 @@ impl<'a> Merge<'a> {
                 continue;
             }
             let path = self.path(versions);
-            let [base, ours, theirs] = SIDES.map(|side| versions[side].map(|n| self.paths[side].of(n)));
-            let conflict = Conflict { kind: ConflictKind::BothChanged, path, base, ours, theirs };
+            let conflict = both_changed(path, SIDES.map(|side| versions[side].map(|n| self.paths[side].of(n))));
             if parents_agree {
-                doubled.push(conflict);
+                doubled.push((conflict, versions));
                 continue;
             }
-            self.conflicts.push(conflict);
+            let chosen = self.conflict_of_nodes(conflict, versions).pick(parents);
             for &n in copies {
-                if self.result.is_alive(n) && merged.parent(n).map(|parent| key(&merged, parent)) != parents[OURS] {
+                if self.result.is_alive(n) && merged.parent(n).map(|parent| key(&merged, parent)) != chosen {
                     self.result.remove(n);
                 }
             }
         }
         doubled
     }
-}
-
-fn content(doc: &Document, n: XmlNode) -> String {
-    if doc.is_element(n) { doc.write_node(n, Style::CompactText) } else { doc.text(n).unwrap_or_default().into() }
 }

@@ -1,7 +1,7 @@
 //! Pacemaker's patch sets (format 2) and digests [CB-8 … CB-11].
 //!
-//! They are made for CIBs, whose elements have ids and no text. Unless you talk to Pacemaker or its tools, use
-//! [`crate::diff`], which is exact for any XML.
+//! They are made for CIBs, whose elements have ids and no text. Where that format could get a change wrong, a
+//! [`Patch`] also carries the exact difference. Unless you talk to Pacemaker or its tools, use [`crate::diff`].
 //!
 //! ```
 //! use cib_core::patch::{Ordered, diff, digest};
@@ -21,10 +21,12 @@ mod address;
 mod ambiguity;
 mod apply;
 mod changes;
+mod choices;
 mod compare;
 pub(crate) mod conflict;
 pub mod digest;
 mod display;
+pub(crate) mod edit;
 pub(crate) mod exact;
 mod identity;
 pub(crate) mod merge;
@@ -48,7 +50,7 @@ use crate::xml::{Document, Style, XmlNode};
 #[derive(Clone, Debug)]
 pub struct Patch {
     doc: Document,
-    /// The exact difference, where [`diff`] found changes that the patch set may get wrong. It is never written.
+    /// The exact difference, where [`diff`] found changes that the patch set may get wrong.
     exact: Option<Box<exact::Diff>>,
 }
 
@@ -65,6 +67,21 @@ pub enum Operation {
     Move,
 }
 
+impl Operation {
+    fn word(self) -> &'static str {
+        match self {
+            Operation::Create => "create",
+            Operation::Modify => "modify",
+            Operation::Delete => "delete",
+            Operation::Move => "move",
+        }
+    }
+
+    fn named(word: &str) -> Option<Operation> {
+        [Self::Create, Self::Modify, Self::Delete, Self::Move].into_iter().find(|operation| operation.word() == word)
+    }
+}
+
 /// One entry of a patch set.
 #[derive(Clone, Copy, Debug)]
 pub struct Change<'a> {
@@ -79,32 +96,45 @@ pub struct Change<'a> {
 }
 
 impl Patch {
-    /// Makes a patch set of a document. Errors in it show when it is applied.
-    pub fn from_document(doc: Document) -> Patch {
+    /// Reads a patch set that [`write`](Self::write) or Pacemaker has written. Errors in it show when it is applied.
+    pub fn from_document(mut doc: Document) -> Patch {
+        let exact = doc.child(doc.root(), exact::ROOT).and_then(|n| {
+            let exact = exact::Diff::from_document(doc.fragment(n)).ok()?;
+            doc.remove(n);
+            Some(Box::new(exact))
+        });
+        Patch { doc, exact }
+    }
+
+    /// Reads a patch set as Pacemaker does, which ignores the exact difference.
+    pub fn from_pacemaker(doc: Document) -> Patch {
         Patch { doc, exact: None }
     }
 
-    /// The patch set as a document.
+    /// The patch set in Pacemaker's format, as a document.
     pub fn document(&self) -> &Document {
         &self.doc
     }
 
-    /// The patch set in pretty form.
+    /// The patch set as a text that [`from_document`](Self::from_document) reads without loss. Where Pacemaker's format
+    /// could get a change wrong, it ends with the exact difference.
     pub fn write(&self) -> String {
-        self.doc.write_node(self.doc.root(), Style::Pretty)
+        let Some(exact) = &self.exact else { return self.doc.write() };
+        let (mut doc, exact) = (self.doc.clone(), exact.document());
+        doc.copy(doc.root(), exact, exact.root());
+        doc.write()
+    }
+
+    /// The patch set as Pacemaker writes it: without text, and with paths that can be ambiguous.
+    pub fn write_for_pacemaker(&self) -> String {
+        self.doc.write_node(self.doc.root(), Style::PacemakerPretty)
     }
 
     /// The entries, in order.
     pub fn changes(&self) -> impl Iterator<Item = Change<'_>> {
         let root = self.doc.root();
         self.doc.children(root).filter_map(|node| {
-            let operation = match self.doc.attr(node, "operation")? {
-                "create" => Some(Operation::Create),
-                "modify" => Some(Operation::Modify),
-                "delete" => Some(Operation::Delete),
-                "move" => Some(Operation::Move),
-                _ => None,
-            };
+            let operation = Operation::named(self.doc.attr(node, "operation")?);
             let path = self.doc.attr(node, "path").unwrap_or_default();
             let position = self.doc.attr(node, "position").and_then(parse_int);
             Some(Change { operation, path, position, node })
@@ -166,8 +196,8 @@ impl Patch {
 /// Compares two documents as Pacemaker does [CB-8]. Linear in the documents.
 ///
 /// `None` if nothing differs but the name of the root or the case of comments. Otherwise the result turns `old` into
-/// `new`. Its written form is Pacemaker's, which cannot name text or tell siblings without ids apart: to send or store
-/// changes of such documents, use [`crate::diff`].
+/// `new`. So does its [written form](Patch::write), but [Pacemaker's](Patch::write_for_pacemaker) cannot name text or
+/// tell siblings without ids apart.
 pub fn diff(old: &Document, new: &Document, ordered: Ordered) -> Option<Patch> {
     let mut changes = Changes::new();
     compare(old, old.root(), new, new.root(), ordered, &mut changes);

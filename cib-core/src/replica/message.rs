@@ -120,7 +120,7 @@ impl Decoded {
         if let Some(fingerprint) = self.fingerprint {
             doc.set_attr(doc.root(), "fingerprint", &format!("{fingerprint:016x}"));
         }
-        doc.write_node(doc.root(), Style::Compact).into_bytes()
+        doc.write_node(doc.root(), Style::PacemakerCompact).into_bytes()
     }
 
     pub(super) fn decode(bytes: &[u8], max: usize) -> Result<Decoded, MessageError> {
@@ -165,7 +165,7 @@ impl Message {
     /// The bytes to send.
     pub fn encode(&self) -> Vec<u8> {
         let doc = self.to_document();
-        doc.write_node(doc.root(), Style::Compact).into_bytes()
+        doc.write_node(doc.root(), Style::PacemakerCompact).into_bytes()
     }
 
     /// Reads a message of at most `max` bytes.

@@ -227,7 +227,7 @@ pub fn first_files(text: &str) -> Result<Vec<Stored>, Broken> {
 /// The text cannot be used.
 #[doc(hidden)]
 pub fn initial_files(text: &str) -> Result<Vec<Stored>, Broken> {
-    let is_blank = Document::parse_with(text, &Limits::file())?.select("/cib/configuration/*/*").is_empty();
+    let is_blank = Document::parse_with(text, &Limits::file())?.select_or_empty("/cib/configuration/*/*").is_empty();
     let history = if is_blank { History::default() } else { History::unknown(Version::new(0, 0, 0)) };
     first_files(&format!("{}\n{}", text.trim_end(), history.line()))
 }
@@ -238,7 +238,7 @@ pub fn unconfigured_label(files: &[Stored]) -> Option<Label> {
     let file = find(files, FILE).filter(|file| History::of_file(&file.content) == Some(History::default()))?;
     // Somebody may have edited the file.
     let doc = read(files, file, &mut Vec::new())?;
-    Label::of_file(&file.content).filter(|_| doc.select("/cib/configuration/resources/*").is_empty())
+    Label::of_file(&file.content).filter(|_| doc.select_or_empty("/cib/configuration/resources/*").is_empty())
 }
 
 fn find<'a>(files: &'a [Stored], name: &str) -> Option<&'a Stored> {

@@ -168,6 +168,6 @@ impl fmt::Display for Tentative {
         if self.sequence > 0 {
             doc.set_attr(root, "sequence", &self.sequence.to_string());
         }
-        writeln!(f, "{LINE_START}{}{LINE_END}", doc.write_node(root, Style::Compact).replace("--", "-&#45;"))
+        writeln!(f, "{LINE_START}{}{LINE_END}", doc.write_node(root, Style::PacemakerCompact).replace("--", "-&#45;"))
     }
 }

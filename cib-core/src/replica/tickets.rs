@@ -46,7 +46,7 @@ fn states_of(cib: &Document, ticket: &str) -> impl Iterator<Item = XmlNode> {
 }
 
 fn text_of(cib: &Document, ticket: &str) -> String {
-    states_of(cib, ticket).map(|n| cib.write_node(n, Style::Compact)).collect()
+    states_of(cib, ticket).map(|n| cib.write_node(n, Style::PacemakerCompact)).collect()
 }
 
 /// Lowers each ticket of `cib` to what `newer` allows.

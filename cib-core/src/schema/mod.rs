@@ -13,8 +13,8 @@
 //! schema::validate(&doc).unwrap();
 //! schema::upgrade(&mut doc).unwrap();
 //! assert_eq!(doc.attr(doc.root(), "validate-with"), Some("pacemaker-4.0"));
-//! assert_eq!(doc.select("//clone[@id='m']").len(), 1);
-//! # Ok::<(), cib_core::xml::XmlError>(())
+//! assert_eq!(doc.select("//clone[@id='m']")?.len(), 1);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
 mod grammar;

@@ -49,8 +49,8 @@ fn pretty_form_puts_every_node_on_its_line() {
     assert_eq!(doc.write(), "<a>\n  <b>\n    <!--c-->\n    <d/>\n  </b>\n  <e/>\n</a>\n");
     let doc = Document::parse("<a><e>only text</e></a>").unwrap();
     assert_eq!(doc.write(), "<a>\n  <e>only text</e>\n</a>\n");
-    assert_eq!(doc.write_node(doc.root(), Style::Pretty), "<a>\n  <e>\n  </e>\n</a>\n");
-    assert_eq!(doc.write_node(doc.root(), Style::Compact), "<a><e></e></a>");
+    assert_eq!(doc.write_node(doc.root(), Style::PacemakerPretty), "<a>\n  <e>\n  </e>\n</a>\n");
+    assert_eq!(doc.write_node(doc.root(), Style::PacemakerCompact), "<a><e></e></a>");
 }
 
 #[test]
@@ -71,11 +71,11 @@ fn what_xml_does_not_have_is_refused_or_kept_in_another_form() {
     );
     assert_eq!(refused(doc.try_set_attr(root, "2nd", "x")), "'2nd' cannot be the name of an XML element or attribute");
     assert!(doc.try_append(root, "").is_err() && doc.try_append(root, "b").is_ok());
-    assert_eq!(doc.write_node(root, Style::Compact), "<a><b/></a>");
+    assert_eq!(doc.write_node(root, Style::PacemakerCompact), "<a><b/></a>");
     doc.set_attr(root, "colour", "a\u{1b}[32m\u{FFFE}\0");
     doc.set_attr(root, "2nd", "x");
     doc.append_comment(root, "--- a ---");
-    let text = doc.write_node(root, Style::Compact);
+    let text = doc.write_node(root, Style::PacemakerCompact);
     assert_eq!(text, r#"<a colour="a\033[32m\357\277\276\000" _x0032_nd="x"><b/><!--- - - a - - - --></a>"#);
     assert_eq!(
         (doc.attr(root, "2nd"), doc.attr(root, "_x0032_nd"), doc.attr(root, "3rd")),
@@ -163,9 +163,9 @@ fn edits() {
     doc.duplicate(a, None, c);
     doc.append_comment(a, "x");
     let expected = r#"<c w="3" z=""><d/><r><s><t u="v"/></s><w/></r></c>"#;
-    assert_eq!(doc.write_node(a, Style::Compact), format!("<a><e/>{expected}{expected}<!--x--></a>"));
+    assert_eq!(doc.write_node(a, Style::PacemakerCompact), format!("<a><e/>{expected}{expected}<!--x--></a>"));
     doc.clear(c);
-    assert_eq!(doc.write_node(c, Style::Compact), r#"<c w="3" z=""/>"#);
+    assert_eq!(doc.write_node(c, Style::PacemakerCompact), r#"<c w="3" z=""/>"#);
 }
 
 #[test]
@@ -180,7 +180,7 @@ fn garbage_is_collected() {
         doc.remove(n);
     }
     assert!(doc.text.len() < 1 << 19 && doc.attrs.len() < 1 << 19 && doc.nodes.len() < 8, "{}", doc.text.len());
-    assert_eq!(doc.write_node(a, Style::Compact), format!("<a><b x=\"{}\"/></a>", "v".repeat(49_999 % 40)));
+    assert_eq!(doc.write_node(a, Style::PacemakerCompact), format!("<a><b x=\"{}\"/></a>", "v".repeat(49_999 % 40)));
 }
 
 /// A random tree, as text in compact form.
@@ -210,11 +210,11 @@ proptest! {
     #[test]
     fn writing_what_was_read_gives_it_back(text in tree()) {
         let doc = Document::parse(&text).unwrap();
-        prop_assert_eq!(doc.write_node(doc.root(), Style::Compact), text.clone());
+        prop_assert_eq!(doc.write_node(doc.root(), Style::PacemakerCompact), text.clone());
         let again = Document::parse(&doc.write()).unwrap();
-        prop_assert_eq!(again.write_node(again.root(), Style::Compact), text.clone());
+        prop_assert_eq!(again.write_node(again.root(), Style::PacemakerCompact), text.clone());
         let copy = doc.fragment(doc.root());
-        prop_assert_eq!(copy.write_node(copy.root(), Style::Compact), text);
+        prop_assert_eq!(copy.write_node(copy.root(), Style::PacemakerCompact), text);
     }
 
     #[test]

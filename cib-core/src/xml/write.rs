@@ -6,17 +6,20 @@ use super::characters::is_blank;
 use super::document::{Document, Kind, NONE, XmlNode};
 use super::names::Name;
 
-/// Pacemaker's ways to write a node. Those without `Text` leave out text; [`Document::write`] loses nothing.
+/// The ways to write a node. `Compact` and `Pretty` lose nothing; the others are for Pacemaker's messages and outputs.
+/// For XML without text, such as a CIB, they differ only in indentation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Style {
     /// No white space at all between nodes.
     Compact,
-    /// Every node on its own line, two spaces per level, ending with a newline.
+    /// Every node on its own line, two spaces per level, ending with a newline. An element with text stays on one line.
     Pretty,
-    /// As `Compact`, with text.
+    /// As `Compact`, without any text.
+    PacemakerCompact,
+    /// As `Pretty`, without any text.
+    PacemakerPretty,
+    /// As `Compact`, but a text of blanks alone is not escaped, so a parser drops it.
     CompactText,
-    /// As `Pretty`, with text.
-    PrettyText,
 }
 
 /// The destination of written text.
@@ -64,24 +67,22 @@ impl core::fmt::Display for Document {
 
 impl Document {
     /// The whole document, indented, with all its text: [`parse`](Self::parse) makes an equal one of it.
-    ///
-    /// For a document without text, such as a CIB, this is [`Style::Pretty`].
     pub fn write(&self) -> String {
-        if !self.may_have_text() {
-            return self.write_node(self.root(), Style::Pretty);
+        if self.may_have_text() {
+            self.with_joined_text().write_node(self.root(), Style::Pretty)
+        } else {
+            // The same result, without looking for text in each element.
+            self.write_node(self.root(), Style::PacemakerPretty)
         }
-        let options = WriteOptions { pretty: true, with_text: true, exact_text: true, ..WriteOptions::default() };
-        let mut out = String::new();
-        self.with_joined_text().write_to(self.root(), &options, &mut out);
-        out
     }
 
     /// One node with everything below it.
     pub fn write_node(&self, n: XmlNode, style: Style) -> String {
         let mut out = String::new();
         let options = WriteOptions {
-            pretty: matches!(style, Style::Pretty | Style::PrettyText),
-            with_text: matches!(style, Style::CompactText | Style::PrettyText),
+            pretty: matches!(style, Style::Pretty | Style::PacemakerPretty),
+            with_text: !matches!(style, Style::PacemakerCompact | Style::PacemakerPretty),
+            exact_text: matches!(style, Style::Compact | Style::Pretty),
             ..WriteOptions::default()
         };
         self.write_to(n, &options, &mut out);

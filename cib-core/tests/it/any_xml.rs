@@ -1,8 +1,8 @@
 //! Differences and merges of any XML: siblings without ids or with the same ones, text, comments, other roots.
 
-use cib_core::patch::{self, Operation, Ordered, PatchError};
+use cib_core::patch::{self, Operation, Ordered, Patch, PatchError};
 use cib_core::xml::{Style, XmlNode};
-use cib_core::{Diff, Document, diff, merge};
+use cib_core::{Choice, Conflict, Diff, Document, diff, merge};
 
 use crate::support::Random;
 
@@ -77,6 +77,91 @@ fn an_unserialized_patch_set_gives_the_new_document() {
 }
 
 #[test]
+fn a_written_patch_set_gives_the_new_document() {
+    for (mut old, new, _) in pairs(500) {
+        let Some(patch) = patch::diff(&old, &new, Ordered::Yes) else { continue };
+        let received = Patch::from_document(xml(&patch.write()));
+        assert_eq!(received.apply(&mut old), Ok(()), "{old}\n{new}");
+        assert_eq!(old, new, "{}", patch.write());
+        assert!(!received.write_for_pacemaker().contains("difference"));
+    }
+}
+
+#[test]
+fn the_plain_styles_lose_nothing() {
+    for (doc, ..) in pairs(300) {
+        for style in [Style::Compact, Style::Pretty] {
+            assert_eq!(xml(&doc.write_node(doc.root(), style)), doc, "{style:?}");
+        }
+    }
+}
+
+#[test]
+fn a_broken_xpath_is_an_error() {
+    let cib = cib_core::Cib::empty();
+    assert!(cib.select("//nodes[").is_err() && cib.select("count(//nodes)").is_err());
+    assert_eq!(cib.select("//node"), Ok(Vec::new()));
+}
+
+#[test]
+fn an_inverted_difference_gives_the_old_document_and_inverts_again() {
+    for (old, new, _) in pairs(1_000) {
+        let (mut difference, mut copy) = (diff(&old, &new), new.clone());
+        for expected in [&old, &new] {
+            difference = difference.to_string().parse::<Diff>().unwrap().invert().unwrap();
+            assert_eq!(difference.apply(&mut copy), Ok(()), "{old}\n{new}\n{difference}");
+            assert_eq!(&copy, expected);
+        }
+    }
+}
+
+#[test]
+fn edits_have_the_old_and_new_values() {
+    let old = xml("<r a='1' b='2' c='3'><m>x</m><gone><k/></gone></r>");
+    let difference = diff(&old, &xml("<r b='4' c='3' d='5'><m>y</m><!--new--></r>"));
+    let shown = |edit: cib_core::Edit<'_>| format!("{edit}: {:?} {:?}", edit.old, edit.new).replace("\\\"", "'");
+    let expected = [
+        r#"modify /r: Some("<r a='1' b='2' c='3'/>") Some("<r b='4' c='3' d='5'/>")"#,
+        r#"create /r/comment(): None Some("new")"#,
+        r#"delete /r/gone: Some("<gone><k/></gone>") None"#,
+        r#"modify /r/m/text(): Some("x") Some("y")"#,
+    ];
+    assert_eq!(difference.edits().map(shown).collect::<Vec<_>>(), expected);
+    let attributes = difference.edits().flat_map(|edit| edit.attributes).map(|it| (it.name, it.old, it.new));
+    let expected = [("a", Some("1"), None), ("b", Some("2"), Some("4")), ("d", None, Some("5"))];
+    assert_eq!(attributes.collect::<Vec<_>>(), expected);
+}
+
+#[test]
+fn a_difference_without_old_values_applies_but_is_not_inverted() {
+    let (old, new) = (xml("<r><m>x</m><gone/></r>"), xml("<r><m>y</m></r>"));
+    let current = xml(&diff(&old, &new).to_string());
+    let [from, to] = ["from", "to"].map(|name| current.attr(current.root(), name).unwrap());
+    let edits = "<delete path='/r/gone' node='3'/><modify path='/r/m/text()' node='2'>y</modify>";
+    let stored: Diff = format!("<difference format='1' from='{from}' to='{to}'>{edits}</difference>").parse().unwrap();
+    let mut copy = old.clone();
+    assert_eq!((stored.apply(&mut copy), copy), (Ok(()), new));
+    assert_eq!(stored.edits().map(|edit| (edit.old, edit.new)).last(), Some((None, Some("y".into()))));
+    assert_eq!(stored.invert(), Err(PatchError::NoOldValue("/r/gone".into())));
+}
+
+#[test]
+fn each_conflict_gets_the_chosen_side() {
+    let docs = [("0", "<a/><b/><c/><e v='0'/>"), ("1", "<b/><a/><c/>"), ("2", "<a/><c/><b/><e v='2'/>")];
+    let [base, ours, theirs] = docs.map(|(v, rest)| xml(&format!("<r x='{v}' y='{v}'><m>{v}</m><l>{rest}</l></r>")));
+    let conflicts = merge(&base, &ours, &theirs).unwrap_err();
+    let with_theirs = |paths: &[&str]| {
+        let choose = |it: &Conflict| if paths.contains(&it.path.as_str()) { Choice::Theirs } else { Choice::Ours };
+        conflicts.clone().resolve(choose).unwrap()
+    };
+    assert_eq!(with_theirs(&["/r/@y", "/r/l"]), xml("<r x='1' y='2'><m>1</m><l><a/><c/><b/></l></r>"));
+    assert_eq!(
+        with_theirs(&["/r/m/text()", "/r/l/e"]),
+        xml("<r x='1' y='1'><m>2</m><l><b/><e v='2'/><a/><c/></l></r>")
+    );
+}
+
+#[test]
 fn other_documents_and_damaged_differences_are_refused() {
     for (old, new, mut random) in pairs(2_000).filter(|(old, new, _)| old != new) {
         let difference = diff(&old, &new);
@@ -84,6 +169,12 @@ fn other_documents_and_damaged_differences_are_refused() {
         let mut damaged = edited(&xml(&difference.to_string()), 2, &mut random);
         for entry in damaged.children(damaged.root()).collect::<Vec<_>>() {
             damaged.set_attr(entry, random.pick(&["node", "before", "path"]), &random.below(8).to_string());
+        }
+        if let Ok(inverse) = damaged.to_string().parse().and_then(|damaged: Diff| damaged.invert()) {
+            let mut copy = new.clone();
+            let result = inverse.apply(&mut copy);
+            assert_eq!(&copy, if result.is_ok() { &old } else { &new });
+            assert!(inverse.edits().count() <= difference.edits().count() + 2);
         }
         let mut copy = old.clone();
         let result = damaged.to_string().parse().and_then(|damaged: Diff| damaged.apply(&mut copy));
@@ -99,9 +190,12 @@ fn edits_are_few_and_their_paths_select_one_node() {
     assert_eq!(edits, ["move /l/i[1]", "modify /l/m/text()"]);
     for (old, new, _) in pairs(500) {
         let (old, new) = (xml(&old.write()), xml(&new.write()));
-        for edit in diff(&old, &new).edits() {
-            let doc = if edit.operation == Operation::Create { &new } else { &old };
-            assert_eq!(doc.select(edit.path).len(), 1, "{edit} in {doc}");
+        let forward = diff(&old, &new);
+        for (difference, old, new) in [(&forward, &old, &new), (&forward.invert().unwrap(), &new, &old)] {
+            for edit in difference.edits() {
+                let doc = if edit.operation == Operation::Create { new } else { old };
+                assert_eq!(doc.select(edit.path).unwrap().len(), 1, "{edit} in {doc}");
+            }
         }
     }
 }

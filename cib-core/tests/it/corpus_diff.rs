@@ -9,7 +9,7 @@ fn parse(text: &str) -> Document {
 }
 
 fn pretty(patch: Option<&Patch>) -> String {
-    patch.map_or(String::new(), Patch::write)
+    patch.map_or(String::new(), Patch::write_for_pacemaker)
 }
 
 #[test]

@@ -11,7 +11,7 @@ fn schema_corpus() {
     let mut tally = Tally::new(&["validate", "upgrade"]);
     for case in group.cases() {
         let Some(text) = group.read(&format!("{case}.in.xml")) else { continue };
-        let mut cib = Cib::parse(&text).expect("corpus documents are well-formed");
+        let mut cib = Cib::from_document(text.parse().expect("corpus documents are well-formed"));
         if cib.child(cib.root(), "status").is_none() {
             let mut doc = cib.into_document();
             let root = doc.root();

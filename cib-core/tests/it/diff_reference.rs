@@ -212,7 +212,7 @@ fn the_comparison_does_what_its_rules_say() {
         let old = arbitrary(&mut random);
         let new = arbitrarily_changed(&old, &mut random);
         for (ordered, flag) in [(Ordered::Yes, true), (Ordered::No, false)] {
-            let ours = diff(&old, &new, ordered).as_ref().map(Patch::write);
+            let ours = diff(&old, &new, ordered).as_ref().map(Patch::write_for_pacemaker);
             let rules = reference(&old, &new, flag);
             assert_eq!(ours, rules, "seed {seed}, {ordered:?}\n{}\n{}", old.write(), new.write());
             let Some(text) = ours else { continue };

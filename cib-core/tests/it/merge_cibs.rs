@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use crate::support::Random;
-use cib_core::{ConflictKind, Document, merge, schema};
+use cib_core::{Choice, Conflict, ConflictKind, Document, merge, schema};
 
 const BASE: &str = "<cib validate-with='pacemaker-3.9' admin_epoch='0' epoch='1' num_updates='0' have-quorum='1'>
 <configuration>
@@ -83,7 +83,7 @@ fn edited(doc: &Document, edits: &str) -> Option<Document> {
     for edit in edits.split("; ") {
         let (x, change) = edit.split_once(' ').unwrap_or((edit, ""));
         let xpath = if x.starts_with('/') { x.into() } else { format!("//*[@id='{x}' or name()='{x}']") };
-        let n = doc.select(&xpath).first()?.element()?;
+        let n = doc.select_or_empty(&xpath).first()?.element()?;
         if change.starts_with('<') {
             let child = parse(change);
             doc.copy(n, &child, child.root());
@@ -122,6 +122,8 @@ fn edits_that_exclude_each_other_are_typed_conflicts() {
                 _ => false,
             };
             assert!(right && conflicts.len() == 1, "{case:?}: {conflicts}");
+            let resolved = conflicts.clone().resolve(|_| Choice::Theirs).unwrap();
+            assert_eq!(resolved.write(), theirs.write(), "{case:?}");
             assert_eq!(conflicts.prefer_ours().write(), ours.write(), "{case:?}");
         }
     }
@@ -137,6 +139,42 @@ fn preferring_ours_keeps_their_other_changes() {
     );
     assert!(conflicts[0].base.is_some() && conflicts[0].ours.is_none());
     assert_eq!(conflicts.prefer_ours(), side("a; g description=new"));
+}
+
+#[test]
+fn each_defect_gets_the_chosen_side_unless_the_choices_contradict_each_other() {
+    let choose = |it: &Conflict| if it.path.contains("rsc_order") { Choice::Theirs } else { Choice::Ours };
+    let resolved = |ours, theirs| merge(&parse(BASE), &side(ours), &side(theirs)).unwrap_err().resolve(choose);
+    let theirs = "o then=a; resources <primitive id='d' template='t'/>";
+    assert_eq!(resolved("a; t", theirs).unwrap(), side("t; o then=a"));
+    let contradiction = resolved("a", "o then=a; tag1 <obj_ref id='a'/>").unwrap_err();
+    assert_eq!(contradiction.len(), 2);
+    assert_eq!(contradiction.prefer_ours(), side("a"));
+}
+
+#[test]
+fn a_defect_that_a_choice_causes_is_asked_about() {
+    let conflicts = merge(&parse(BASE), &side("a; o then=g"), &side("o then=a")).unwrap_err();
+    let mut kinds = Vec::new();
+    let resolved = conflicts.resolve(|conflict| {
+        kinds.push(conflict.kind.clone());
+        Choice::Theirs
+    });
+    assert_eq!(kinds, [ConflictKind::BothChanged, ConflictKind::DanglingReference("a".into())]);
+    assert_eq!(resolved.unwrap(), side("o then=a"));
+}
+
+#[test]
+fn random_choices_give_a_valid_cib() {
+    let mut resolved = 0;
+    for (seed, [ours, theirs]) in random_sides(100) {
+        let Err(conflicts) = merge(&parse(BASE), &ours, &theirs) else { continue };
+        let mut random = Random::new(seed);
+        let Ok(merged) = conflicts.resolve(|_| random.pick(&[Choice::Ours, Choice::Theirs])) else { continue };
+        assert_eq!(schema::validate(&merged), Ok(()), "seed {seed}");
+        resolved += 1;
+    }
+    assert!(resolved > 10, "{resolved}");
 }
 
 #[test]

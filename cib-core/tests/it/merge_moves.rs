@@ -1,6 +1,6 @@
 //! A merge neither loses nor doubles what the two sides have moved.
 
-use cib_core::{Document, cib, crmsh, merge, schema};
+use cib_core::{Choice, Document, cib, crmsh, merge, schema};
 use proptest::prelude::*;
 
 fn resolved([base, ours, theirs]: &[Document; 3]) -> Document {
@@ -96,6 +96,38 @@ proptest! {
                 _ => 0..=1,
             };
             prop_assert!(allowed.contains(&count(&merged, id)), "{id}:\n{base}\n{}\n{}\n{merged}", docs[1], docs[2]);
+        }
+    }
+}
+
+proptest! {
+    #![proptest_config(testkit::seeded_cases!(500))]
+
+    #[test]
+    fn no_choices_lose_or_double_what_both_sides_have(
+        is_cib: bool,
+        edits in prop::array::uniform3(prop::collection::vec((0..10u8, 0..7usize, 4..7usize), 0..6)),
+        mut choices: u32,
+    ) {
+        let mut start = configuration("group g a b");
+        let is_valid: fn(&Document) -> bool = if is_cib { |doc| schema::validate(doc).is_ok() } else { |_| true };
+        start.rename(start.root(), if is_cib { "cib" } else { "site" });
+        let base = edited(&start, &edits[0], is_valid);
+        let [ours, theirs] = [&edits[1], &edits[2]].map(|edits| edited(&base, edits, is_valid));
+        let Err(conflicts) = merge(&base, &ours, &theirs) else { return Ok(()) };
+        let all = |choice| conflicts.clone().resolve(|_| choice).unwrap();
+        prop_assert_eq!(all(Choice::Ours), conflicts.clone().prefer_ours());
+        let (all_theirs, swapped) = (all(Choice::Theirs), resolved(&[base.clone(), theirs.clone(), ours.clone()]));
+        prop_assert_eq!(IDS.map(|id| count(&all_theirs, id)), IDS.map(|id| count(&swapped, id)));
+        let mixed = conflicts.resolve(|_| {
+            choices = choices.rotate_right(1);
+            if choices.is_multiple_of(2) { Choice::Ours } else { Choice::Theirs }
+        });
+        for merged in mixed.iter().chain([&all_theirs]) {
+            prop_assert!(is_valid(merged), "{merged}");
+            for id in IDS.into_iter().filter(|id| [&base, &ours, &theirs].iter().all(|doc| count(doc, id) == 1)) {
+                prop_assert_eq!(count(merged, id), 1, "{}:\n{}\n{}\n{}\n{}", id, base, ours, theirs, merged);
+            }
         }
     }
 }

@@ -41,11 +41,16 @@ fn pacemaker_tools_agree() {
         }
         let Some(patch) = diff(&old, &new, Ordered::Yes) else { continue };
         patches += 1;
-        fs::write(&p, patch.write()).expect("a file");
+        fs::write(&p, patch.write_for_pacemaker()).expect("a file");
         let (code, theirs) = run("crm_diff", &["--original", text(&a), "--patch", text(&p)]).expect("installed");
-        assert_eq!(code, 0, "seed {seed}: our patch is refused\n{}", patch.write());
+        assert_eq!(code, 0, "seed {seed}: our patch is refused\n{}", patch.write_for_pacemaker());
         let theirs = Document::parse_with(&theirs, &Limits::file()).expect("XML");
-        assert_eq!(theirs.write(), new.write(), "seed {seed}: our patch leads elsewhere\n{}", patch.write());
+        assert_eq!(
+            theirs.write(),
+            new.write(),
+            "seed {seed}: our patch leads elsewhere\n{}",
+            patch.write_for_pacemaker()
+        );
         // And the other way round: we apply theirs.
         let (code, theirs) = run("crm_diff", &["--original", text(&a), "--new", text(&b)]).expect("installed");
         if code == 1 {

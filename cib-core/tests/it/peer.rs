@@ -34,7 +34,7 @@ fn after(request: &Request) -> (Outcome, Cib) {
 }
 
 fn after_in_release_3(document: &str, request: &Request) -> (Outcome, Cib) {
-    let mut cib = Cib::parse(document).unwrap();
+    let mut cib = Cib::from_document(document.parse().unwrap());
     (peer::Release::V3_0_0.perform(&mut cib, request).unwrap(), cib)
 }
 
@@ -48,7 +48,7 @@ fn transaction(members: &[[&str; 3]]) -> Request {
 }
 
 fn text(cib: &Cib, xpath: &str) -> String {
-    cib.select(xpath).iter().map(|found| peer::write(cib, found.element().unwrap())).collect()
+    cib.select_or_empty(xpath).iter().map(|found| peer::write(cib, found.element().unwrap())).collect()
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn an_equal_replacement_is_no_change_unless_siblings_look_alike() {
     }
     let ambiguous = START
         .replace("type=\"a\"/>", "type='a'><meta_attributes id-ref='o'/><meta_attributes id-ref='r'/></primitive>");
-    let mut cib = Cib::parse(&ambiguous).unwrap();
+    let mut cib = Cib::from_document(ambiguous.parse().unwrap());
     cib.try_perform_as_peer(&request(Operation::Replace, "", &ambiguous)).unwrap();
     assert_eq!(cib.version().to_string(), "0.6.0");
 }
@@ -107,7 +107,7 @@ fn a_sum_without_an_old_value_waits_for_the_end() {
 #[test]
 fn a_merge_deletes_only_with_its_option() {
     let unset = request(Operation::Modify, "status", "<nvpair id='s' value='' __delete__='value'/>");
-    assert_eq!(after(&unset).1.select("//nvpair[@__delete__]").len(), 1);
+    assert_eq!(after(&unset).1.select_or_empty("//nvpair[@__delete__]").len(), 1);
     assert_eq!(text(&after(&unset.options(peer::MAY_DELETE)).1, "//nvpair[@id='s']"), "");
 }
 

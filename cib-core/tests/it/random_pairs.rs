@@ -18,10 +18,10 @@ fn ten_thousand_pairs_agree() {
         };
         patches += 1;
         // Round trip through the wire format.
-        let patch = Patch::from_document(Document::parse(&patch.with_digest(&new).write()).expect("XML"));
+        let patch = Patch::from_document(Document::parse(&patch.with_digest(&new).write_for_pacemaker()).expect("XML"));
         let mut result = old.clone();
-        patch.apply(&mut result).unwrap_or_else(|e| panic!("seed {seed}: {e}\n{}", patch.write()));
-        assert_eq!(result.write(), new.write(), "seed {seed}\n{}", patch.write());
+        patch.apply(&mut result).unwrap_or_else(|e| panic!("seed {seed}: {e}\n{}", patch.write_for_pacemaker()));
+        assert_eq!(result.write(), new.write(), "seed {seed}\n{}", patch.write_for_pacemaker());
         assert_eq!(digest::versioned(&result), digest::versioned(&new), "seed {seed}");
     }
     assert!(patches > 9_000, "{patches} pairs differ");

@@ -394,7 +394,11 @@ fn a_copy_that_was_read_from_disk_does_not_take_the_status_from_the_others() {
         let (one, two) = (cluster.replicas[&1].cib(), cluster.replicas[&2].cib());
         assert_eq!((one.version(), one.digest()), (two.version(), two.digest()), "{ahead}");
         assert_eq!(one.version(), Version::new(0, 1 + ahead, ahead));
-        assert_eq!(one.select("//node_state[@id='3']").len(), 1, "{ahead}: what was known of member 3 is lost");
+        assert_eq!(
+            one.select_or_empty("//node_state[@id='3']").len(),
+            1,
+            "{ahead}: what was known of member 3 is lost"
+        );
     }
 }
 
@@ -423,7 +427,7 @@ fn own_changes_without_quorum_do_not_outweigh_acknowledged_ones() {
         write(&mut cluster, 3, name, "crmd");
     }
     assert_eq!(cluster.epoch(3), 0);
-    assert!(!cluster.replicas[&3].cib().select("//nvpair[@id='dc-version']").is_empty());
+    assert!(!cluster.replicas[&3].cib().select_or_empty("//nvpair[@id='dc-version']").is_empty());
     write(&mut cluster, 3, "wanted", "crm");
     write(&mut cluster, 1, "wanted", "crm");
     assert_eq!(cluster.replies.iter().map(|r| r.2).collect::<Vec<_>>(), [true, true, true, false, true]);
@@ -432,7 +436,7 @@ fn own_changes_without_quorum_do_not_outweigh_acknowledged_ones() {
     for m in 1..=3 {
         let cib = cluster.replicas[&m].cib();
         assert_eq!(cib.version().epoch, 1);
-        assert!(!cib.select("//nvpair[@id='wanted']").is_empty(), "what was acknowledged is kept");
+        assert!(!cib.select_or_empty("//nvpair[@id='wanted']").is_empty(), "what was acknowledged is kept");
     }
 }
 
@@ -463,7 +467,7 @@ fn requests_of_one_member_are_never_reordered() {
         cluster.settle();
         cluster.check(seed);
         let cib = cluster.replicas[&1].cib();
-        assert_eq!(cib.select("//node_state[@crmd='12']").len(), 1, "seed {seed}: an older write came last");
+        assert_eq!(cib.select_or_empty("//node_state[@crmd='12']").len(), 1, "seed {seed}: an older write came last");
         let answered: Vec<u64> = cluster.replies.iter().map(|(_, id, _)| id.0).collect();
         assert_eq!(answered, (1..=12).collect::<Vec<_>>(), "seed {seed}");
     }

@@ -160,7 +160,7 @@ fn an_agent_on_a_stale_member_decides_no_merge_and_its_writes_are_kept() {
     [set("data", "agent"), set("score", "5"), property].into_iter().for_each(|request| c.agent_writes(1, request));
     c.reunite();
     assert_eq!([c.value(0, "data"), c.value(0, "score")], [Some("by hand"), Some("5")]);
-    assert_eq!(c.replicas[&0].cib().select("//crm_config//nvpair[@value='n2']").len(), 1);
+    assert_eq!(c.replicas[&0].cib().select_or_empty("//crm_config//nvpair[@value='n2']").len(), 1);
     assert!(c.superseded == ["data"] && !c.disks[&1].contains("tentative"));
 }
 
@@ -197,7 +197,7 @@ fn the_member_that_ran_last_keeps_the_values_of_a_name_that_it_found_right() {
         c.reunite();
         let room = is_changed_by_client.then_some("by hand");
         assert_eq!(["data", "score", "room"].map(|name| c.value(0, name)), [Some("old"), Some("5"), room]);
-        assert_eq!(c.replicas[&0].cib().select("//crm_config//nvpair[@value='second']").len(), 1);
+        assert_eq!(c.replicas[&0].cib().select_or_empty("//crm_config//nvpair[@value='second']").len(), 1);
     }
 }
 

@@ -51,7 +51,7 @@ impl Cluster {
     }
 
     fn has_ticket(&self, at: u32) -> bool {
-        !self.replicas[&at].cib().select("//ticket_state[@granted='true'][not(@standby)]").is_empty()
+        !self.replicas[&at].cib().select_or_empty("//ticket_state[@granted='true'][not(@standby)]").is_empty()
     }
 }
 

@@ -60,7 +60,7 @@ pub(super) fn status(session: &mut Session, arguments: &[String]) -> Result {
     let cib = session.read_cib()?;
     let wanted = |node: &XmlNode| arguments.first().is_none_or(|name| cib.attr(*node, "uname") == Some(name));
     for node in nodes(&cib).into_iter().filter(wanted) {
-        print!("{}", cib.write_node(node, Style::Pretty));
+        print!("{}", cib.write_node(node, Style::PacemakerPretty));
     }
     Ok(())
 }

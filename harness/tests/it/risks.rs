@@ -300,5 +300,5 @@ fn a_renamed_device_stays_in_its_fencing_levels() {
     let mut copy = cib_core::crmsh::Configuration::new(&cib);
     assert!(copy.rename("second", "other"));
     copy.commit(&mut cib);
-    assert_eq!(cib.select("//fencing-level[@devices='power,other']").len(), 1);
+    assert_eq!(cib.select_or_empty("//fencing-level[@devices='power,other']").len(), 1);
 }

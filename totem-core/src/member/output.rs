@@ -15,7 +15,7 @@ use std::net::SocketAddr;
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Output {
     /// Make this ring sequence durable before anything after it leaves, and pass it to the next start as
-    /// [`Identity::ring_sequence`](super::Identity::ring_sequence). Otherwise ring sequences do not rise across restarts.
+    /// [`Identity::ring_sequence`](super::Identity::ring_sequence). Only then do sequences rise across restarts.
     PersistRingSequence(u64),
     /// Make the highest number of expected votes durable before anything after it leaves.
     PersistTracking(u32),

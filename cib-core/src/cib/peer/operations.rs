@@ -228,7 +228,8 @@ fn delete(work: &mut Work<'_>, request: &Request, (input, node): Input<'_>) {
 
 /// The elements that an XPath finds. An attribute stands for its element.
 fn elements(doc: &Document, xpath: &str) -> Vec<XmlNode> {
-    let mut found: Vec<XmlNode> = doc.select(xpath).into_iter().filter_map(|it| it.nearest_element(doc)).collect();
+    let mut found: Vec<XmlNode> =
+        doc.select_or_empty(xpath).into_iter().filter_map(|it| it.nearest_element(doc)).collect();
     found.dedup();
     found
 }

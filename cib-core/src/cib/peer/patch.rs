@@ -26,7 +26,7 @@ pub(super) fn apply(work: &mut Work<'_>, (input, node): Input<'_>) -> Result<(),
             check_version(&result, input, stated("source"), stated("target"))?;
             let mut patch = input.fragment(node);
             patch.remove_attr(patch.root(), "digest");
-            Patch::from_document(patch).apply(&mut result).map_err(|error: PatchError| error.code())?;
+            Patch::from_pacemaker(patch).apply(&mut result).map_err(|error: PatchError| error.code())?;
         }
         _ => return Err(Code::Einval),
     }

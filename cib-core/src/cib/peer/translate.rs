@@ -51,7 +51,7 @@ fn is_misread(cib: &Cib, request: &Request) -> bool {
                 Found::Node(n) => cib.is_element(n) && (n != cib.root() || request.operation != Operation::Replace),
                 Found::Document | Found::Attribute { .. } => false,
             };
-            !cib.select(request.section.as_deref().unwrap_or_default()).into_iter().all(is_plain)
+            !cib.select_or_empty(request.section.as_deref().unwrap_or_default()).into_iter().all(is_plain)
         }
         _ => false,
     }
@@ -95,7 +95,7 @@ fn as_difference(cib: &Cib, request: Request) -> Result<Request, Code> {
 fn applied(doc: &Document, patch: &Document) -> Option<Document> {
     let (mut result, mut patch) = (doc.clone(), patch.clone());
     patch.remove_attr(patch.root(), "digest");
-    Patch::from_document(patch).apply(&mut result).ok().map(|()| result)
+    Patch::from_pacemaker(patch).apply(&mut result).ok().map(|()| result)
 }
 
 /// Lowers the feature set and schema of a whole document to the cluster's, if they are too new for the peers.

@@ -16,7 +16,7 @@ const LIVE: &str = "<cib admin_epoch='0' epoch='5' num_updates='7' validate-with
 <tickets><ticket_state id='t' granted='false'/></tickets></status></cib>";
 
 fn live() -> Cib {
-    Cib::parse(LIVE).unwrap()
+    Cib::parse_without_schema(LIVE).unwrap()
 }
 
 /// Another status, and a new resource.
@@ -26,7 +26,7 @@ fn edited() -> String {
 }
 
 fn with(operation: Operation, xml: &str) -> Request {
-    Request::new(operation).input(Cib::parse(xml).unwrap().into_document())
+    Request::new(operation).input(Cib::from_document(xml.parse().unwrap()).into_document())
 }
 
 fn delete(xpath: &str) -> Request {
@@ -34,7 +34,7 @@ fn delete(xpath: &str) -> Request {
 }
 
 fn patch() -> Request {
-    let patch = diff_without_version(&live(), &Cib::parse(&edited()).unwrap(), Ordered::Yes).unwrap();
+    let patch = diff_without_version(&live(), &Cib::parse_without_schema(&edited()).unwrap(), Ordered::Yes).unwrap();
     Request::new(Operation::Patch).input(patch.document().clone())
 }
 
@@ -56,7 +56,7 @@ fn only_the_configuration_of_a_document_is_taken() {
     for request in [replace.clone().xpath("/cib"), replace, commit, with(Operation::Modify, &pushed), patch()] {
         let (plain, cib) = (after(&request), after(&screened(&request).request));
         assert!(has_overwritten(&live(), &plain, &request) && has_same_status(&live(), &cib));
-        assert_eq!((cib.version(), cib.select("/cib[@dc-uuid='1']//primitive").len()), (plain.version(), 1));
+        assert_eq!((cib.version(), cib.select_or_empty("/cib[@dc-uuid='1']//primitive").len()), (plain.version(), 1));
     }
 }
 
@@ -118,7 +118,7 @@ fn a_later_change_is_not_undone() {
 
 /// What a tool is shown of a document.
 fn shown(text: &str) -> Document {
-    let mut copy = Cib::parse(text).unwrap().into_document();
+    let mut copy = Cib::parse_without_schema(text).unwrap().into_document();
     presence::to_words(&mut copy);
     assert!(copy.write().contains(r#"in_ccm="true" crmd="online""#));
     copy
@@ -128,7 +128,7 @@ fn shown(text: &str) -> Document {
 fn a_copy_with_words_is_written_back_with_the_times() {
     let granted = LIVE.replace("'false'", "'true'");
     let Screened { request, ignored, .. } = screened(&Request::new(Operation::Replace).input(shown(&granted)));
-    assert!(!ignored && has_same_status(&Cib::parse(&granted).unwrap(), &after(&request)));
+    assert!(!ignored && has_same_status(&Cib::parse_without_schema(&granted).unwrap(), &after(&request)));
 
     let forged = shown(LIVE).write().replace("offline", "online");
     let Screened { request, ignored, .. } = screened(&with(Operation::Replace, &forged));
@@ -139,7 +139,7 @@ fn a_copy_with_words_is_written_back_with_the_times() {
 fn the_digest_of_a_patch_may_be_that_of_a_copy_with_words() {
     let text = LIVE.replace("epoch='5'", "epoch='6'").replace("<constraints/>", "<constraints/><tags/>");
     let patch = diff(&shown(LIVE), &shown(&text), Ordered::Yes).unwrap();
-    let times = Cib::parse(&text).unwrap().into_document();
+    let times = Cib::parse_without_schema(&text).unwrap().into_document();
     for (result, applies) in [(shown(&text), true), (times, true), (shown(LIVE), false)] {
         let request = Request::new(Operation::Patch).input(patch.clone().with_digest(&result).document().clone());
         let mut cib = live();

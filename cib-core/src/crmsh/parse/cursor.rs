@@ -229,7 +229,7 @@ impl<'a> Parser<'a> {
         if self.origin == Origin::Typed {
             return Err(ParseError::new(invalid).plain());
         }
-        let element = self.doc.write_node(self.doc.root(), Style::Pretty);
+        let element = self.doc.write_node(self.doc.root(), Style::PacemakerPretty);
         Err(ParseError::new(format!("element {element} has no id!")).plain().after(invalid))
     }
 }

@@ -92,7 +92,7 @@ impl Printer<'_> {
             section.copy(section.root(), &copy, copy.root());
             copy = section;
         }
-        copy.write_node(copy.root(), Style::Pretty)
+        copy.write_node(copy.root(), Style::PacemakerPretty)
     }
 
     /// The comments of an object.

@@ -157,6 +157,6 @@ impl Configuration<'_> {
                 doc.set_attr(pair, "value", HIDDEN);
             }
         }
-        format!("<?xml version=\"1.0\" ?>\n{}\n", doc.write_node(doc.root(), Style::Pretty))
+        format!("<?xml version=\"1.0\" ?>\n{}\n", doc.write_node(doc.root(), Style::PacemakerPretty))
     }
 }

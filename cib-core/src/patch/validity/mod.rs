@@ -7,9 +7,11 @@ mod settings;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::address::Addresses;
-use super::conflict::{Conflict, ConflictKind};
+use super::choices::Choices;
+use super::conflict::{Choice, Conflict, ConflictKind};
+use super::edit::content;
 use crate::schema::{self, Problem};
-use crate::xml::{Document, Style, XmlNode};
+use crate::xml::{Document, XmlNode};
 
 /// The maximum number of conflicts that are reported.
 const MAX_CONFLICTS: usize = 100;
@@ -19,13 +21,20 @@ const MAX_ROUNDS: usize = 8;
 /// An element, and what is wrong with it.
 type Defect = (XmlNode, ConflictKind);
 
-/// Returns the defects of `merged` that neither side has, and removes them in favour of our side.
+/// Returns the defects of `merged` that neither side has, and removes each in favour of the chosen side.
 /// Does nothing unless both sides are CIBs that follow their schema.
-pub(super) fn enforce(docs: [&Document; 3], merged: &mut Document) -> Vec<Conflict> {
+///
+/// # Errors
+/// The defects that choices of different sides cannot remove.
+pub(super) fn enforce(
+    docs: [&Document; 3],
+    merged: &mut Document,
+    choices: &mut Choices<'_, '_>,
+) -> Result<Vec<Conflict>, Vec<Conflict>> {
     let [_, ours, theirs] = docs;
     let is_cib = |doc: &Document| doc.name(doc.root()) == "cib" && schema::validate(doc).is_ok();
     if !is_cib(ours) || !is_cib(theirs) || defects(merged).is_empty() {
-        return Vec::new();
+        return Ok(Vec::new());
     }
     let keys = |doc| defects(doc).into_iter().map(move |defect| key(doc, &defect));
     let inherited: BTreeSet<_> = keys(ours).chain(keys(theirs)).collect();
@@ -33,19 +42,39 @@ pub(super) fn enforce(docs: [&Document; 3], merged: &mut Document) -> Vec<Confli
         let mut seen = inherited.clone();
         defects(doc).into_iter().filter(|defect| seen.insert(key(doc, defect))).collect()
     };
+    let by_id = |doc| elements(doc).filter_map(|n| Some((defined_id(doc, n)?, n))).collect();
+    let sides = docs.map(|doc| (doc, by_id(doc)));
+    let report = |doc: &Document, defects: &[Defect]| -> Vec<Conflict> {
+        let mut paths = Addresses::new(doc);
+        defects.iter().take(MAX_CONFLICTS).map(|defect| describe(&sides, doc, &mut paths, defect)).collect()
+    };
     let mut left = new_defects(merged);
-    let conflicts = describe(docs, merged, &left);
+    let conflicts = report(merged, &left);
     for _ in 0..MAX_ROUNDS {
         if left.is_empty() {
             break;
         }
-        revert::objects(merged, ours, &left);
+        let mut paths = Addresses::new(merged);
+        let chosen: Vec<_> = left.iter().map(|it| choices.ask(|| describe(&sides, merged, &mut paths, it))).collect();
+        let [for_ours, for_theirs] = Choice::BOTH.map(|choice| {
+            let defects = left.iter().zip(&chosen).filter(|(_, chosen)| **chosen == choice).map(|(defect, _)| defect);
+            revert::involved(merged, choice.pick(docs), defects)
+        });
+        if !for_ours.is_disjoint(&for_theirs) {
+            return Err(report(merged, &left));
+        }
+        revert::objects(merged, ours, &for_ours);
+        revert::objects(merged, theirs, &for_theirs);
         left = new_defects(merged);
     }
     if !left.is_empty() {
-        revert::configuration(merged, ours);
+        let side = choices.unanimous().ok_or_else(|| report(merged, &left))?.pick(docs);
+        revert::configuration(merged, side);
+        if !new_defects(merged).is_empty() {
+            merged.clone_from(side);
+        }
     }
-    conflicts
+    Ok(conflicts)
 }
 
 fn defects(doc: &Document) -> Vec<Defect> {
@@ -65,17 +94,16 @@ fn key(doc: &Document, (n, kind): &Defect) -> (Option<String>, String) {
     (nearest_id(doc, *n).map(str::to_owned), kind.to_string())
 }
 
-fn describe(docs: [&Document; 3], merged: &Document, defects: &[Defect]) -> Vec<Conflict> {
-    let mut paths = Addresses::new(merged);
-    let by_id = |doc| elements(doc).filter_map(|n| Some((defined_id(doc, n)?, n))).collect::<BTreeMap<_, _>>();
-    let sides = docs.map(|doc| (doc, by_id(doc)));
-    let conflict = |(n, kind): &Defect| {
-        let id = kind.id().or(nearest_id(merged, *n));
-        let [base, ours, theirs] =
-            sides.each_ref().map(|(doc, ids)| Some(doc.write_node(*ids.get(id?)?, Style::CompactText)));
-        Conflict { kind: kind.clone(), path: paths.of(*n), base, ours, theirs }
-    };
-    defects.iter().take(MAX_CONFLICTS).map(conflict).collect()
+/// `sides` are the three documents, each with its elements by their ids.
+fn describe(
+    sides: &[(&Document, BTreeMap<&str, XmlNode>); 3],
+    merged: &Document,
+    paths: &mut Addresses<'_>,
+    (n, kind): &Defect,
+) -> Conflict {
+    let id = kind.id().or(nearest_id(merged, *n));
+    let [base, ours, theirs] = sides.each_ref().map(|(doc, ids)| Some(content(doc, *ids.get(id?)?)));
+    Conflict { kind: kind.clone(), path: paths.of(*n), base, ours, theirs }
 }
 
 /// All elements of the configuration.

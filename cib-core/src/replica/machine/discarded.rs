@@ -9,7 +9,9 @@ use crate::xml::{Document, Style};
 impl Replica {
     /// This copy is about to be replaced by the chosen one.
     pub(super) fn keep_if_discarded(&mut self, winner: &Document, choice: &Choice) {
-        let text = |doc: &Document| doc.child(doc.root(), "configuration").map(|it| doc.write_node(it, Style::Compact));
+        let text = |doc: &Document| {
+            doc.child(doc.root(), "configuration").map(|it| doc.write_node(it, Style::PacemakerCompact))
+        };
         // A later majority began with all that an earlier one has acknowledged.
         let is_continued = self.term != Term::UNKNOWN && self.term <= choice.term;
         let is_contained = choice.history.surely_contains(&self.history)

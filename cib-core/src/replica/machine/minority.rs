@@ -299,7 +299,7 @@ impl Replica {
 fn other_settings(cib: &Document) -> Vec<String> {
     let sections = cib.child(cib.root(), "configuration").into_iter().flat_map(|all| cib.children(all));
     let others = sections.filter(|&it| !matches!(cib.name(it), "nodes" | "crm_config"));
-    others.map(|section| cib.write_node(section, Style::Compact)).collect()
+    others.map(|section| cib.write_node(section, Style::PacemakerCompact)).collect()
 }
 
 /// The sections of a document as text, without the permanent attributes of nodes.
@@ -307,5 +307,5 @@ fn without_attributes(cib: &Document) -> Vec<String> {
     let mut rest = cib.clone();
     let nodes = cib.path(cib.root(), &["configuration", "nodes"]).into_iter().flat_map(|all| cib.children(all));
     nodes.flat_map(|node| cib.children(node)).for_each(|set| rest.remove(set));
-    rest.children(rest.root()).map(|section| rest.write_node(section, Style::Compact)).collect()
+    rest.children(rest.root()).map(|section| rest.write_node(section, Style::PacemakerCompact)).collect()
 }

@@ -125,9 +125,17 @@ impl XPath {
 }
 
 impl Document {
-    /// The matches of a query. There are none if it cannot be parsed or its result is not a set of nodes [CB-2.5].
-    pub fn select(&self, xpath: &str) -> Vec<Found<'_>> {
-        XPath::parse(xpath).and_then(|xpath| xpath.select(self)).unwrap_or_default()
+    /// The matches of an XPath, in document order.
+    ///
+    /// # Errors
+    /// If it cannot be parsed or evaluated, or its result is not a set of nodes.
+    pub fn select(&self, xpath: &str) -> Result<Vec<Found<'_>>, XPathError> {
+        XPath::parse(xpath)?.select(self)
+    }
+
+    /// As [`select`](Self::select), but an error counts as no match, as in Pacemaker [CB-2.5].
+    pub fn select_or_empty(&self, xpath: &str) -> Vec<Found<'_>> {
+        self.select(xpath).unwrap_or_default()
     }
 
     /// The only element with a name in the document, if there is exactly one.

@@ -13,6 +13,6 @@ pub(crate) const BUNDLES: &str = "//resources/bundle[primitive]";
 
 /// The ids of the remote nodes, guests and bundles that need a connection to `pacemaker-remoted`.
 pub fn remote_resources(doc: &Document) -> Vec<&str> {
-    let found = [REMOTES, GUESTS, BUNDLES].into_iter().flat_map(|xpath| doc.select(xpath));
+    let found = [REMOTES, GUESTS, BUNDLES].into_iter().flat_map(|xpath| doc.select_or_empty(xpath));
     found.filter_map(|found| doc.id(found.element()?)).collect()
 }

@@ -28,7 +28,7 @@ impl Peers {
     /// not running here cannot run here.
     pub(crate) fn reject_guest_probe(&self, cx: &Context<'_>, resource: &str, report: &mut Report) {
         let doc = cx.cib();
-        let ids = |xpath| doc.select(xpath).into_iter().filter_map(|found| doc.id(found.element()?));
+        let ids = |xpath| doc.select_or_empty(xpath).into_iter().filter_map(|found| doc.id(found.element()?));
         let is_container = |bundle: &str| {
             let replica = resource.strip_prefix(bundle).and_then(|rest| rest.rsplit_once('-'));
             replica.is_some_and(|(engine, _)| matches!(engine, "-docker" | "-podman" | "-rkt"))
@@ -57,7 +57,8 @@ impl Peers {
 }
 
 fn complaints(doc: &Document, pacemaker_remote: bool) -> Vec<String> {
-    let values = |xpath, name| doc.select(xpath).into_iter().filter_map(move |found| doc.attr(found.element()?, name));
+    let values =
+        |xpath, name| doc.select_or_empty(xpath).into_iter().filter_map(move |found| doc.attr(found.element()?, name));
     let cannot = |what: &str, ids: Vec<&str>| {
         let text = || format!("this node cannot {what}, so these must run on nodes with Pacemaker: {}", ids.join(", "));
         (!ids.is_empty()).then(text)

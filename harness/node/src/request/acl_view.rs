@@ -130,7 +130,7 @@ fn places(doc: &Document, xpath: &str) -> Vec<(XmlNode, Option<String>)> {
         Found::Node(n) => (n, None),
         Found::Attribute { element, name, .. } => (element, Some(name.to_owned())),
     };
-    doc.select(xpath).into_iter().map(place).collect()
+    doc.select_or_empty(xpath).into_iter().map(place).collect()
 }
 
 /// A path to exactly one place, as far as names and ids tell places apart.
@@ -189,11 +189,14 @@ mod tests {
         };
         for letter in ["S", "X"] {
             let guess = format!("//nvpair[@id='q' or starts-with(@value,'{letter}') and @id='p']");
-            let found = view.doc.select(&asked(Operation::Delete, &guess)).len();
+            let found = view.doc.select_or_empty(&asked(Operation::Delete, &guess)).len();
             assert_eq!(found, 1, "the one that may be seen");
             assert!(
-                doc.select(&asked(Operation::Delete, &format!("//nvpair[starts-with(@value,'{letter}') and @id='p']")))
-                    .is_empty()
+                doc.select_or_empty(&asked(
+                    Operation::Delete,
+                    &format!("//nvpair[starts-with(@value,'{letter}') and @id='p']")
+                ))
+                .is_empty()
             );
         }
         assert_eq!(asked(Operation::Delete, "//nvpair[@id='q']"), "//nvpair[@id='q']");

@@ -24,7 +24,7 @@ pub(crate) fn check_cluster_name(cx: &Context<'_>) -> Result<(), NodeError> {
     let (doc, configured) = (cx.cib(), &cx.config.cluster_name);
     let other = cx.replica.stored_label().filter(|label| label.name != Label::named(configured).name);
     let Some(other) = other.filter(|label| label.name != ANY_NAME) else { return Ok(()) };
-    let options = doc.select("/cib/configuration/crm_config//nvpair[@name='cluster-name']");
+    let options = doc.select_or_empty("/cib/configuration/crm_config//nvpair[@name='cluster-name']");
     if options.into_iter().filter_map(|found| doc.attr(found.element()?, "value")).any(|name| name == configured) {
         return Ok(());
     }

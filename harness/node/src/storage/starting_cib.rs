@@ -48,7 +48,7 @@ fn parse(file: &[u8]) -> Option<Document> {
 }
 
 fn cluster_name(doc: &Document) -> Option<&str> {
-    let pairs = doc.select("/cib/configuration/crm_config//nvpair[@name='cluster-name']");
+    let pairs = doc.select_or_empty("/cib/configuration/crm_config//nvpair[@name='cluster-name']");
     pairs.into_iter().find_map(|pair| doc.attr(pair.element()?, "value"))
 }
 
@@ -60,7 +60,7 @@ pub fn is_pacemakers(file: &[u8], is_signed: bool) -> bool {
 /// Whether a node's own file is more than what it writes while it waits for the others.
 pub fn is_in_use(file: &[u8]) -> bool {
     Label::of_file(file).is_some_and(|label| label.id.is_some())
-        || parse(file).is_none_or(|doc| !doc.select("/cib/configuration/resources/*").is_empty())
+        || parse(file).is_none_or(|doc| !doc.select_or_empty("/cib/configuration/resources/*").is_empty())
 }
 
 impl Candidates {
@@ -78,7 +78,7 @@ impl Candidates {
     fn takeover(&self, Member { cluster, node, allows_untried }: Member<'_>) -> Option<Choice> {
         let doc = is_pacemakers(&self.found, self.is_signed).then(|| parse(&self.found))??;
         let name = cluster_name(&doc);
-        let is_listed = !doc.select(&format!("/cib/configuration/nodes/node[@id='{node}']")).is_empty();
+        let is_listed = !doc.select_or_empty(&format!("/cib/configuration/nodes/node[@id='{node}']")).is_empty();
         if name != cluster || !is_listed || self.has_written.is_some() || self.own.as_deref().is_some_and(is_in_use) {
             return None;
         }

@@ -85,7 +85,7 @@ fn work(args: &Arguments, around: &Surroundings, mut report: Report) -> Finished
         if no_version {
             report.complaint("Warning: -u/--no-version ignored with -p/--patch");
         }
-        return apply(report, old, &Patch::from_document(patch), cib);
+        return apply(report, old, &Patch::from_pacemaker(patch), cib);
     }
     let Some(Ok(new)) = document(args, around, &mut report, ["new-string", "new"]) else {
         return report.refuse("Failed to parse new XML", 65);
@@ -98,7 +98,7 @@ fn work(args: &Arguments, around: &Surroundings, mut report: Report) -> Finished
         diff(&old, &new, Ordered::Yes)
     };
     let Some(patch) = patch else { return report.finish(0) };
-    report.document("patchset", &patch.write());
+    report.document("patchset", &patch.write_for_pacemaker());
     report.finish(1)
 }
 

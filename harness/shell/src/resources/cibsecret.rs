@@ -225,7 +225,7 @@ impl Secrets<'_> {
         let Some(live) = source.node().filter(|_| !self.alone()) else { return Ok(()) };
         let failure = |error: &dyn ToString| Failure::new(error.to_string(), FAILED);
         let cib = live.read().map_err(|error| failure(&error))?;
-        let pairs = cib.select("/cib/configuration/resources//instance_attributes/nvpair");
+        let pairs = cib.select_or_empty("/cib/configuration/resources//instance_attributes/nvpair");
         let pairs = pairs.iter().filter_map(|it| it.element()).filter(|&pair| cib.attr(pair, "name") == Some(p));
         let (mut secrets, end) = (Vec::new(), Instant::now() + ERASING);
         for (pair, owner) in pairs.filter_map(|pair| Some((pair, cib.id(cib.parent(cib.parent(pair)?)?)?))) {

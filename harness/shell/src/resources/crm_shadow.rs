@@ -225,7 +225,7 @@ impl Shadows<'_> {
         let element = self.output.element("shadow", &[("instance", &name)]);
         let Some(patch) = diff(&real, &shadow, Ordered::Yes) else { return Ok(0) };
         self.output.line(patch.display().trim_end_matches('\n'));
-        self.output.document_in(Some(element), "xml-patchset", &patch.write());
+        self.output.document_in(Some(element), "xml-patchset", &patch.write_for_pacemaker());
         Ok(DIFFERENT)
     }
 

@@ -204,7 +204,7 @@ impl Tickets<'_> {
             self.output.info(&format!("Multiple ticket_states match ticket={wanted}"));
         }
         let whole = if wanted.is_none() { cib.parent(first).into_iter().collect() } else { states.clone() };
-        let text: String = whole.into_iter().map(|state| cib.write_node(state, Style::Pretty)).collect();
+        let text: String = whole.into_iter().map(|state| cib.write_node(state, Style::PacemakerPretty)).collect();
         self.output.line(&format!("State XML:\n\n{}", text.trim_end()));
         let list = self.output.element("tickets", &[]);
         for state in states {
@@ -223,7 +223,7 @@ impl Tickets<'_> {
         if found.is_empty() {
             return Err(Failure::of("Could not show ticket constraints", Code::Enxio));
         }
-        let text: String = found.iter().map(|&found| cib.write_node(found, Style::Pretty)).collect();
+        let text: String = found.iter().map(|&found| cib.write_node(found, Style::PacemakerPretty)).collect();
         self.output.line(&format!("Constraints XML:\n\n{}", text.trim_end()));
         let list = self.output.element("tickets", &[]);
         for &constraint in &found {

@@ -45,7 +45,7 @@ pub(super) fn plan(
             "ticket_state",
             &[("id", m.text(ticket.id)), ("granted", &granted), ("standby", &standby)],
         );
-        status.push(CibEdit::Modify(doc.write_node(doc.root(), Style::Compact)));
+        status.push(CibEdit::Modify(doc.write_node(doc.root(), Style::PacemakerCompact)));
     }
     let constraints = section(&mut cib, "constraints");
     for (id, Restriction { resource, node, role, score, .. }) in recorded {
@@ -114,7 +114,7 @@ fn manage_all(cib: &mut Document) -> Vec<CibEdit> {
             (Some("is-managed"), Some(false)) => "true",
             _ => continue,
         };
-        undo.push(CibEdit::Modify(cib.write_node(pair, Style::Compact)));
+        undo.push(CibEdit::Modify(cib.write_node(pair, Style::PacemakerCompact)));
         cib.set_attr(pair, "value", managed);
     }
     undo

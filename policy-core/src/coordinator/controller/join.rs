@@ -404,6 +404,6 @@ impl Controller {
             let in_flight = Self::in_flight(&self.own, name);
             remembered.write(name, in_flight.as_ref(), &mut doc, resources, &self.me.name, REFRESH);
         }
-        doc.write_node(root, cib_core::xml::Style::Compact)
+        doc.write_node(root, cib_core::xml::Style::PacemakerCompact)
     }
 }

@@ -38,7 +38,7 @@ impl CibWrite {
         let mut doc = Document::new(section);
         let root = doc.root();
         fill(&mut doc, root);
-        CibWrite::Merge { xml: doc.write_node(root, Style::Compact) }
+        CibWrite::Merge { xml: doc.write_node(root, Style::PacemakerCompact) }
     }
 }
 

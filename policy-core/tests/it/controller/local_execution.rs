@@ -96,7 +96,7 @@ fn nodes_of_a_mixed_cluster_publish_their_feature_sets() {
     for (node, features) in [("n1", "3.20.5"), ("n2", "3.1.0"), ("n3", "3.19.2")] {
         assert_eq!(cluster.attribute(node, "#feature-set").as_deref(), Some(features));
     }
-    let entries = cluster.cib.select("//lrm_rsc_op");
+    let entries = cluster.cib.select_or_empty("//lrm_rsc_op");
     assert!(!entries.is_empty());
     for entry in entries {
         let cib_core::xml::Found::Node(entry) = entry else { unreachable!() };

@@ -27,8 +27,8 @@ fn standby(cluster: &mut Cluster, value: &str, seconds: u64) -> usize {
 }
 
 fn failures(cluster: &Cluster) -> usize {
-    cluster.cib.select("//nvpair[starts-with(@name,'fail-count')]").len()
-        + cluster.cib.select("//lrm_rsc_op[@id='db_last_failure_0']").len()
+    cluster.cib.select_or_empty("//nvpair[starts-with(@name,'fail-count')]").len()
+        + cluster.cib.select_or_empty("//lrm_rsc_op[@id='db_last_failure_0']").len()
 }
 
 #[test]

@@ -114,7 +114,7 @@ fn the_dlm_sees_a_success_only_if_its_node_was_fenced() {
     assert_eq!(asked, Some(Question::cluster(cluster::Request::FencingHistory { target: Some("birch".into()) })));
     let rows = vec![row("on", "completed"), row("off", "failed"), row("off", "executing"), row("reboot", "completed")];
     let history = reply(&mut session, Answer::Fencing(rows));
-    assert_eq!(history.select("//st_execute[@st_state='2' or @st_rc='0']").len(), 1);
+    assert_eq!(history.select_or_empty("//st_execute[@st_state='2' or @st_rc='0']").len(), 1);
 
     let fence = sample("st_tolerance");
     let Some(Question::Fencing(FencingQuestion::Fence(order))) = request(&mut session, fence) else { panic!() };
@@ -133,7 +133,7 @@ fn a_subscriber_hears_of_each_new_fencing_once() {
     reply(&mut session, Answer::Fencing(vec![row("off", "failed")]));
     session.refresh(&view()).unwrap();
     let event = reply(&mut session, Answer::Fencing(vec![row("reboot", "completed"), row("off", "failed")]));
-    assert_eq!(event.select("/notify[@st_rc='0']//st_notify_fence[@st_device_action='reboot']").len(), 1);
+    assert_eq!(event.select_or_empty("/notify[@st_rc='0']//st_notify_fence[@st_device_action='reboot']").len(), 1);
     assert_eq!(session.poll_output(), None);
 }
 
@@ -154,14 +154,14 @@ fn a_notification_patches_the_copy_that_the_client_has() {
     Patch::from_document(payload(&reply(&mut session, cib(5, 0)), "cib_update_result"))
         .apply_checked(&mut copy)
         .unwrap();
-    assert_eq!(copy.select("/cib[@validate-with='pacemaker-3.9']//node_state[@crmd='offline']").len(), 1);
+    assert_eq!(copy.select_or_empty("/cib[@validate-with='pacemaker-3.9']//node_state[@crmd='offline']").len(), 1);
 }
 
 #[test]
 fn the_read_only_socket_passes_on_no_change() {
     let mut session = Session::new(Service::CibReadOnly, 9);
     assert_eq!(request(&mut session, sample("cib_modify")), None);
-    assert_eq!(message(&mut session).select("/cib-reply[@cib_rc='-13']").len(), 1);
+    assert_eq!(message(&mut session).select_or_empty("/cib-reply[@cib_rc='-13']").len(), 1);
 }
 
 #[test]

@@ -477,7 +477,7 @@ fn decode_join(root: Element<'_>, task: &str) -> Result<Message, Unreadable> {
         }
         _ => {
             let state = root.payload("crm_xml")?;
-            Message::JoinConfirm { join, node_state: state.doc.write_node(state.node, Style::Compact) }
+            Message::JoinConfirm { join, node_state: state.doc.write_node(state.node, Style::PacemakerCompact) }
         }
     })
 }

@@ -49,7 +49,7 @@ impl FromProgram {
                 user: message.text("lrmd_ipc_user")?,
                 id: message.number("lrmd_ipc_msg_id")?,
                 flags: message.number("lrmd_ipc_msg_flags")?,
-                xml: message.doc.write_node(message.payload("lrmd_ipc_msg")?.node, Style::Compact),
+                xml: message.doc.write_node(message.payload("lrmd_ipc_msg")?.node, Style::PacemakerCompact),
             }),
             _ => return Ok(None),
         }))

@@ -75,7 +75,7 @@ impl HostRights {
                 rest.remove(n);
             }
         }
-        rest.write_node(rest.root(), Style::Compact)
+        rest.write_node(rest.root(), Style::PacemakerCompact)
     }
 
     /// The request to execute instead of a write; `None` if that changes nothing.
@@ -93,7 +93,7 @@ impl HostRights {
             return Err(Code::Eperm);
         }
         let is_kept = |path: &String| {
-            let text = |cib: &Document, n: &XmlNode| cib.write_node(*n, Style::Compact);
+            let text = |cib: &Document, n: &XmlNode| cib.write_node(*n, Style::PacemakerCompact);
             old.get(path).map(|n| text(&before, n)) == new.get(path).map(|n| text(&after, n))
         };
         // A merge gives a pair its new value, but would leave the old rules of a constraint.

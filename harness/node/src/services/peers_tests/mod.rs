@@ -167,7 +167,7 @@ impl Ash {
 
     /// The value that an XPath finds in the last message in which it finds one.
     fn has_sent(&self, xpath: &str) -> Option<String> {
-        self.sent.iter().rev().find_map(|doc| match doc.select(xpath).first()? {
+        self.sent.iter().rev().find_map(|doc| match doc.select_or_empty(xpath).first()? {
             cib_core::xml::Found::Attribute { value, .. } => Some((*value).to_owned()),
             _ => None,
         })

@@ -87,7 +87,7 @@ pub(super) fn configuration(call: &mut Call<'_>, subject: &Subject, expanded: bo
     };
     let (doc, element): (&Document, Element) =
         if expanded { None } else { written() }.unwrap_or((&m.config, m[r].element));
-    let text = doc.write_node(element, Style::Pretty);
+    let text = doc.write_node(element, Style::PacemakerPretty);
     let mut status = call.output.fresh_report().plain();
     report::resource_status(m, r, &mut status);
     let parent = call.output.element("resource_config", &[]);
