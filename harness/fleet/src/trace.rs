@@ -1,14 +1,17 @@
-//! Tells the simulator which calls a program makes, from where, and with what result.
+//! Tells the simulator which calls a program makes, from where, and with what result, and lets it delay one.
 //!
 //! `#[track_caller]` has no effect on an `async fn`, so the methods that are traced return `impl Future` instead.
 
 use crate::runtime::coop::{Cooperative, cooperative};
 use crate::{NotDone, Outcome, Request, RequestError};
 use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Write};
 use std::panic::Location;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
+use tokio::time::{Sleep, sleep};
 
 /// A call in a program's source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,13 +49,18 @@ impl fmt::Display for CallSite {
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct Trace {
-    /// The calls that began (without a result) or returned, in order.
-    pub calls: Vec<(CallSite, Option<&'static str>)>,
-    /// Whether any call was polled.
-    pub polled: bool,
+    /// The calls that began (without a result) or returned, in order. The number counts the earlier polls of calls on
+    /// the same line.
+    pub calls: Vec<(CallSite, Option<&'static str>, u32)>,
+    /// The calls that were polled and had to wait, except for enclosing ones.
+    pub waiting: BTreeSet<CallSite>,
     /// A digest of the requests in their order, if it was asked for. The order of the bytes within one has no effect,
     /// so that a value may contain a `HashMap`.
     pub digest: Option<u64>,
+    /// The number of polls, by line.
+    polls: BTreeMap<u32, u32>,
+    /// The line and number of the poll that is delayed, and for how long.
+    delay: Option<((u32, u32), Duration)>,
 }
 
 thread_local! {
@@ -60,10 +68,19 @@ thread_local! {
 }
 
 impl Trace {
+    /// An empty trace.
+    pub fn new(with_digest: bool) -> Self {
+        Trace { digest: with_digest.then_some(0), ..Trace::default() }
+    }
+
+    /// Delays the call that gets this poll, as numbered in [`calls`](Self::calls).
+    pub fn delay(&mut self, line: u32, poll: u32, length: Duration) {
+        self.delay = Some(((line, poll), length));
+    }
+
     /// Records what `run` does on this thread.
-    #[cfg(feature = "sim")]
-    pub fn record<T>(with_digest: bool, run: impl FnOnce() -> T) -> (T, Trace) {
-        TRACE.set(Some(Trace { digest: with_digest.then_some(0), ..Trace::default() }));
+    pub fn record<T>(self, run: impl FnOnce() -> T) -> (T, Trace) {
+        TRACE.set(Some(self));
         (run(), TRACE.take().unwrap_or_default())
     }
 
@@ -72,11 +89,28 @@ impl Trace {
     pub fn in_virtual_time<T>(run: impl FnOnce() -> T) -> T {
         crate::runtime::coop::in_virtual_time(run)
     }
+
+    /// Counts a poll. Returns its number, and its delay if it has one.
+    fn poll(&mut self, site: &CallSite) -> (u32, Option<Duration>) {
+        let line = site.location.line();
+        let count = self.polls.entry(line).or_default();
+        let number = std::mem::replace(count, *count + 1);
+        (number, self.delay.take_if(|(poll, _)| *poll == (line, number)).map(|(_, length)| length))
+    }
 }
 
 fn note(change: impl FnOnce(&mut Trace)) {
     // It fails only while the thread ends.
     _ = TRACE.try_with(|trace| trace.borrow_mut().as_mut().map(change));
+}
+
+/// As [`note`], if the program itself makes the call.
+fn note_call(site: &CallSite, change: impl FnOnce(&mut Trace)) {
+    note(|trace| {
+        if !site.is_internal() {
+            change(trace);
+        }
+    });
 }
 
 pub(super) fn request(request: &Request) {
@@ -104,6 +138,8 @@ pin_project_lite::pin_project! {
         site: CallSite,
         result: fn(&T) -> &'static str,
         has_begun: bool,
+        // The future is not polled meanwhile. Holding back its output instead would break cancel safety.
+        delay: Option<Pin<Box<Sleep>>>,
     }
 }
 
@@ -120,13 +156,24 @@ impl<F: Future<Output = T>, T> Future for Traced<F, T> {
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<T> {
         let this = self.project();
         let (site, is_first) = (*this.site, !std::mem::replace(this.has_begun, true));
-        note(|trace| {
-            trace.polled = true;
-            trace.calls.extend((is_first && !site.is_internal()).then_some((site, None)));
+        let (mut number, mut delay) = (0, None);
+        note_call(&site, |trace| {
+            (number, delay) = trace.poll(&site);
+            trace.calls.extend(is_first.then_some((site, None, number)));
         });
-        let output = ready!(this.future.poll(context));
-        note(|trace| trace.calls.extend((!site.is_internal()).then(|| (site, Some((this.result)(&output))))));
-        Poll::Ready(output)
+        if let Some(length) = delay {
+            *this.delay = Some(Box::pin(sleep(length)));
+        }
+        if let Some(timer) = this.delay {
+            ready!(timer.as_mut().poll(context));
+            *this.delay = None;
+        }
+        let output = this.future.poll(context);
+        note_call(&site, |trace| match &output {
+            Poll::Ready(output) => trace.calls.push((site, Some((this.result)(output)), number)),
+            Poll::Pending => trace.waiting.extend((!site.is_enclosing).then_some(site)),
+        });
+        output
     }
 }
 
@@ -139,7 +186,7 @@ pub(super) fn call<F: Future<Output = T>, T>(
     future: F,
 ) -> Traced<F, T> {
     let site = CallSite { location: Location::caller(), name, results, is_write: false, is_enclosing: false };
-    Traced { future: cooperative(future), site, result, has_begun: false }
+    Traced { future: cooperative(future), site, result, has_begun: false, delay: None }
 }
 
 /// The result of a call after its member has left.

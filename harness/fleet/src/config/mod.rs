@@ -5,6 +5,8 @@ pub(crate) mod discovery;
 pub(crate) mod member_list;
 mod namespace;
 pub(crate) mod ring_config;
+#[cfg(feature = "sim")]
+mod simulated;
 mod voters;
 
 use crate::config::ring_config::Endpoint;

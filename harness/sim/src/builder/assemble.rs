@@ -3,7 +3,7 @@
 use super::names::Names;
 use crate::application::native_agents::Shared;
 #[cfg(feature = "programs")]
-use crate::application::programs::{self, Programs};
+use crate::application::programs::Programs;
 use crate::checkers::Checker;
 use crate::faults::tampering::Tampering;
 use crate::operator::upgrades;
@@ -60,7 +60,7 @@ impl Builder {
         let known = self.known(&cib)?;
         #[cfg(feature = "programs")]
         if !self.programs.all.is_empty() {
-            programs::check(&scenario.nodes)?;
+            self.check_fleet()?;
         }
         #[cfg(feature = "programs")]
         if !self.has_only_programs() && (self.programs.search.is_some() || !self.programs.deploys.is_empty()) {

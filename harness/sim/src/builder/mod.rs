@@ -57,6 +57,11 @@ pub enum BuildError {
         "`search` and `deploy` need a test with programs, and without a cluster; for clusters see `search::Search`"
     )]
     NeedsPrograms,
+    /// A test that has a `config` chooses the disks a second time.
+    #[error(
+        "the `config` decides whether the nodes have disks: remove `state_dir` or `without_state_dir` from the test"
+    )]
+    DisksChosenTwice,
     /// Another error, with its line in a scenario file.
     #[error("line {line}: {error}")]
     Line {
@@ -92,7 +97,7 @@ pub struct Builder {
     stored: Vec<(String, String)>,
     feature_sets: Vec<(String, String)>,
     pub(crate) own: Vec<Maker>,
-    shared: Vec<SharedMaker>,
+    pub(crate) shared: Vec<SharedMaker>,
     #[cfg(feature = "programs")]
     pub(crate) programs: programs::Described,
     pub(crate) states: Vec<StateMaker>,
@@ -173,7 +178,7 @@ impl Builder {
 
     /// Runs a program of your own in every node's process, as in one that has [joined](Fleet::join) the fleet of all
     /// these processes. It begins whenever the process starts, and ends with it, at any await point. Several programs
-    /// share the process and its [`Fleet`].
+    /// share the process and its [`Fleet`], whose settings [`config`](Self::config) gives.
     ///
     /// The program runs in a tokio runtime without sockets. Its timers follow the node's clock, and can be late by 10
     /// ms or a hundredth of their length. For runs that repeat, nothing may depend on the order of a `HashMap`, on

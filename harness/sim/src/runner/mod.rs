@@ -21,7 +21,7 @@ pub(crate) const SEED: &str = "METRONOME_SEED";
 /// How long a cluster has to settle after the last event.
 const SETTLE_TIME: Duration = Duration::from_secs(180);
 /// The time to settle for programs alone: a machine boots, and the members find each other.
-pub(crate) const FLEET_SETTLE_TIME: Duration = Duration::from_secs(20);
+const FLEET_SETTLE_TIME: Duration = Duration::from_secs(20);
 /// How many shorter lists of events are tried.
 const TRIES: usize = 60;
 
@@ -259,10 +259,19 @@ impl Builder {
         times
     }
 
+    /// The time to settle for programs alone, with the leases of their `Config`.
+    pub(crate) fn fleet_settle_time(&self) -> Duration {
+        #[cfg(feature = "programs")]
+        let longer = self.fleet_timeouts().longer_recovery();
+        #[cfg(not(feature = "programs"))]
+        let longer = Duration::ZERO;
+        FLEET_SETTLE_TIME + longer
+    }
+
     fn end(&self, drawn: &[At<Event>]) -> Duration {
         if let Some(repair) = self.repair(drawn) {
             let own = self.own_events().map(|time| time + SETTLE_TIME);
-            return self.script.scenario.until.unwrap_or(own.fold(repair + FLEET_SETTLE_TIME, Duration::max));
+            return self.script.scenario.until.unwrap_or(own.fold(repair + self.fleet_settle_time(), Duration::max));
         }
         let events = self.own_events().chain(drawn.iter().map(|event| event.time));
         let last = events.chain(self.script.steps.iter().map(|step| step.time)).max().unwrap_or_default();
@@ -291,7 +300,7 @@ impl Builder {
     pub(crate) fn judge(&self, simulation: &mut Simulation, must_settle: bool) -> Option<Broken> {
         #[cfg(feature = "programs")]
         if must_settle {
-            simulation.await_readmission(FLEET_SETTLE_TIME);
+            simulation.await_readmission(self.fleet_settle_time());
         }
         let now = simulation.now();
         if let Some(v) = simulation.violations().first() {

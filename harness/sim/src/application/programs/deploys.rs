@@ -20,6 +20,11 @@ impl Deploys {
         self.0.is_empty()
     }
 
+    /// The versions that a node can have.
+    pub(super) fn versions(&self) -> impl Iterator<Item = u32> {
+        self.0.iter().map(|(_, version)| *version).chain([self.version(0, Duration::ZERO)])
+    }
+
     /// When each deploy reaches a node.
     fn of(&self, node: NodeIx) -> impl Iterator<Item = (Duration, u32)> {
         let delay = move |time: Duration| if time.is_zero() { time } else { time + INTERVAL * node as u32 };
@@ -48,8 +53,9 @@ impl Builder {
     /// its process down cleanly, and starts it with this version. A deploy of an earlier version is a rollback.
     ///
     /// A program finds its version in [`Place::version`](crate::Place::version), and its fleet has it as
-    /// [`Config::state_version`](harness_fleet::Config::state_version). All nodes begin with version 0, or with that of
-    /// a deploy at time zero. The test must describe no cluster.
+    /// [`Config::state_version`](harness_fleet::Config::state_version) unless the test has a
+    /// [`config`](Self::config). All nodes begin with version 0, or with that of a deploy at time zero. The test must
+    /// describe no cluster.
     #[must_use]
     pub fn deploy(mut self, time: Duration, version: u32) -> Self {
         let deploys = &mut self.programs.deploys.0;

@@ -2,6 +2,7 @@
 //! faulty network.
 
 mod alone;
+pub(crate) mod config;
 mod deploys;
 pub(crate) mod injection;
 mod log;
@@ -15,9 +16,9 @@ use crate::application::Opaque;
 use crate::application::native_agents::Place;
 use crate::builder::EPOCH;
 use crate::world::host::Power;
-use crate::{BuildError, Builder, Disk, Kind, Line, NodeIx, SimEvent, Simulation};
+use crate::{Disk, Kind, Line, NodeIx, SimEvent, Simulation};
 use bytes::Bytes;
-use harness_fleet::{Config, Directory, Effect, Fleet, Start, Stepped, Volume};
+use harness_fleet::{Directory, Effect, Fleet, Start, Stepped, Volume};
 use log::Log;
 use process::Process;
 use rand::RngExt;
@@ -51,54 +52,14 @@ pub(crate) enum Running {
 }
 
 /// The programs of a test, as it describes them.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Described {
     pub(crate) all: Vec<Program>,
-    state_dir: Option<PathBuf>,
+    configure: Option<config::Configure>,
+    disks: Option<config::Disks>,
     pub(crate) deploys: deploys::Deploys,
     /// The limit of runs of the search.
     pub(crate) search: Option<usize>,
-}
-
-impl Described {
-    pub(crate) fn has_state_dir(&self) -> bool {
-        self.state_dir.is_some()
-    }
-}
-
-impl Default for Described {
-    fn default() -> Self {
-        Described {
-            all: Vec::new(),
-            state_dir: Some("/var/lib/fleet".into()),
-            deploys: Default::default(),
-            search: None,
-        }
-    }
-}
-
-impl Builder {
-    /// Gives the fleet of the [programs](Self::program) a state directory on each node, as [`Config::state_dir`] does;
-    /// it has one unless [`without_state_dir`](Self::without_state_dir) says otherwise. No real file is touched: the
-    /// path is for messages.
-    ///
-    /// The directory outlives its process. A crash loses what was not synchronised, or leaves half of it;
-    /// [`Event::Disk`](crate::scenario::Event::Disk) makes it slow or full, and
-    /// [`Event::Erase`](crate::scenario::Event::Erase) removes it. On a full disk no process starts; it is tried again
-    /// each second.
-    #[must_use]
-    pub fn state_dir(mut self, directory: impl Into<PathBuf>) -> Self {
-        self.programs.state_dir = Some(directory.into());
-        self
-    }
-
-    /// Simulates programs whose [`Config`] has no state directory. Their data is lost when more than half of them end
-    /// at once.
-    #[must_use]
-    pub fn without_state_dir(mut self) -> Self {
-        self.programs.state_dir = None;
-        self
-    }
 }
 
 /// The programs of a simulation, and their processes.
@@ -118,6 +79,8 @@ pub(crate) struct Programs {
 struct OfNode {
     process: Option<Process>,
     ring_sequence: u64,
+    /// The state directory of its last process.
+    state_dir: Option<PathBuf>,
     directory: Directory,
     /// When its member or its directory has something to do, and when anything has, in virtual time.
     works: Duration,
@@ -128,16 +91,6 @@ struct OfNode {
     starts_at: Option<Duration>,
     /// The end of an injected partition. That is kept apart from the test's own cuts, which outlast it.
     cut_off_until: Duration,
-}
-
-/// Whether the nodes can form a fleet.
-///
-/// # Errors
-/// Their names are not those of members.
-pub(crate) fn check(nodes: &[String]) -> Result<(), BuildError> {
-    let Some(first) = nodes.first() else { return Ok(()) };
-    let members = nodes.iter().enumerate().map(|(i, name)| (name.clone(), address(i)));
-    Config::new(first).members(members).in_memory().check().map_err(|error| BuildError::Nodes(error.to_string()))
 }
 
 impl Programs {
@@ -156,8 +109,8 @@ impl Programs {
         }
     }
 
-    fn no_space(&self) -> Option<String> {
-        Some(format!("{}: No space left on device", self.described.state_dir.as_ref()?.display()))
+    fn no_space(&self, at: NodeIx) -> Option<String> {
+        Some(format!("{}: No space left on device", self.nodes[at].state_dir.as_ref()?.display()))
     }
 
     /// The services of a node's process, while it runs and its program has not left the fleet.
@@ -204,10 +157,7 @@ impl Simulation {
         let host = &self.hosts[at];
         let now = host.clock.local(self.now);
         let version = self.programs.described.deploys.version(at, self.now);
-        let started = match self.programs.no_space().filter(|_| host.disk.full) {
-            Some(full) => Err(full),
-            None => Stepped::with_version(self.start_of(at), version, now).map_err(|error| error.to_string()),
-        };
+        let started = self.start_member(at, version, now);
         let host = &self.hosts[at];
         match started {
             Ok((member, fleet)) => {
@@ -217,7 +167,8 @@ impl Simulation {
                 panics::install_hook();
                 let (tasks, _) = observe(self.programs.log.as_ref(), || Tasks::new(programs, now, seed));
                 self.programs.nodes[at].process = Some(Process::new(tasks, member, version));
-                self.programs.tracer.iter_mut().for_each(|tracer| tracer.process_starts(at, version));
+                let has_state_dir = self.programs.nodes[at].state_dir.is_some();
+                self.programs.tracer.iter_mut().for_each(|tracer| tracer.process_starts(at, version, has_state_dir));
                 self.advance_programs(at, true);
             }
             Err(error) if host.disk.full => {
@@ -235,20 +186,33 @@ impl Simulation {
         self.hosts[at].config.seed.wrapping_add(u64::from(self.hosts[at].boot) << 32)
     }
 
-    fn start_of(&mut self, at: NodeIx) -> Start {
+    fn start_member(&mut self, at: NodeIx, version: u32, now: Duration) -> Result<(Stepped, Fleet), String> {
+        let host = &self.hosts[at];
+        // A machine with an old list starts its programs with that, too.
+        let is_known = |name: &String| host.config.totem.nodes.iter().any(|node| node.name.as_ref() == Some(name));
+        let nodes = self.hosts.iter().map(|host| host.name.clone()).zip((0..).map(address));
+        let mut nodes = Vec::from_iter(nodes.filter(|(name, _)| is_known(name)));
+        let place = Place { node: &host.name, resource: "", version, shared: &self.shared };
+        let config = self.programs.described.config(&place, &nodes)?;
+        nodes.retain(|(name, _)| Stepped::lists(&config, name));
+        self.programs.nodes[at].state_dir = Stepped::state_dir(&config).map(PathBuf::from);
+        if let Some(full) = self.programs.no_space(at).filter(|_| host.disk.full) {
+            return Err(full);
+        }
+        Stepped::with_config(config, self.start_of(at, nodes), now).map_err(|error| error.to_string())
+    }
+
+    fn start_of(&mut self, at: NodeIx, members: Vec<(String, SocketAddr)>) -> Start {
         let mut seed = [0; 32];
         seed[..8].copy_from_slice(&self.process_seed(at).to_le_bytes());
         let (host, node) = (&self.hosts[at], &mut self.programs.nodes[at]);
-        // A machine with an old list starts its programs with that, too.
-        let listed = |name: &String| host.config.totem.nodes.iter().any(|node| node.name.as_ref() == Some(name));
-        let members = self.hosts.iter().enumerate().filter(|(_, host)| listed(&host.name));
         Start {
             name: host.name.clone(),
-            addresses: members.map(|(i, host)| (host.name.clone(), vec![address(i)])).collect(),
+            addresses: members.into_iter().map(|(name, address)| (name, vec![address])).collect(),
             run: u64::from(host.boot),
             ring_sequence: node.ring_sequence.max(EPOCH * 1000 + self.now.as_millis() as u64),
             seed,
-            stored: self.programs.described.state_dir.is_some().then(|| node.directory.open()),
+            stored: node.state_dir.is_some().then(|| node.directory.open()),
             commit: node.directory.commit(),
             links: !self.programs.alone || host.config.links.is_some(),
         }
@@ -341,7 +305,7 @@ impl Simulation {
         let clock = self.hosts[at].clock;
         let now = clock.local(self.now);
         let stored = self.programs.nodes[at].directory.poll(self.now, &volume(&self.hosts[at].disk));
-        let stored = stored.map(|done| done.map_err(|_| self.programs.no_space().unwrap_or_default()));
+        let stored = stored.map(|done| done.map_err(|_| self.programs.no_space(at).unwrap_or_default()));
         let Programs { nodes, tracer, described, log, .. } = &mut self.programs;
         let probe = tracer.as_mut().map(|tracer| Probe {
             tracer,
@@ -379,7 +343,9 @@ impl Simulation {
         node.works = clock.virtual_time(due).min(node.directory.due().unwrap_or(Duration::MAX));
         let due = tasks_due.map_or(node.works, |due| clock.virtual_time(due).min(node.works));
         node.wakes = Some(due.max(self.now + Duration::from_micros(1)));
-        if let Some(injection) = self.programs.tracer.as_mut().and_then(|tracer| tracer.due.take()) {
+        while let Some(injection) =
+            self.programs.tracer.as_mut().and_then(|it| it.delays.pop().or_else(|| it.due.take()))
+        {
             self.inject(injection);
         }
     }
@@ -414,7 +380,7 @@ mod tests {
     use super::*;
     use crate::scenario::DiskFault;
     use crate::scenario::Event;
-    use crate::{Faults, TestError};
+    use crate::{Builder, Faults, TestError};
     use harness_fleet::Token;
     use std::sync::{Arc, Mutex};
     use testnet::tasks::TICK;

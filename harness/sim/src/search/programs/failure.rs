@@ -49,7 +49,7 @@ impl Builder {
             .programs
             .tracer
             .map_or(Vec::new(), |tracer| tracer.visits);
-        let visit = visits.into_iter().rfind(|visit| (visit.node, visit.step) == (injection.node, injection.step));
+        let visit = visits.into_iter().rfind(|visit| visit.has(injection));
         Ok(visit.map(|visit| visit.point))
     }
 }

@@ -9,11 +9,12 @@ mod tests;
 pub use coverage::Coverage;
 
 use super::in_parallel;
+use crate::application::programs::config::Timeouts;
 use crate::application::programs::injection::{Fault, Injection};
-use crate::application::programs::tracer::{Moment, Point, Tracer};
+use crate::application::programs::tracer::{Moment, Point, Tracer, Visit};
 use crate::runner::determinism::Recording;
-use crate::runner::{Broken, FLEET_SETTLE_TIME, SEED};
-use crate::{BuildError, Builder, NodeIx, Simulation, TestError};
+use crate::runner::{Broken, SEED};
+use crate::{BuildError, Builder, Simulation, TestError};
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
@@ -31,9 +32,9 @@ const NEW_SEED: usize = 8;
 /// How many visits of each point are kept from a run without faults.
 const SAMPLES: usize = 16;
 /// How long faults last, in milliseconds. The first is for first tries.
-const LENGTHS: [u32; 6] = [5000, 300, 700, 2000, 3000, 12_000];
-/// Every second stall at a request. It outlasts timeouts of up to a minute.
-const LONG_STALL: u32 = 61_000;
+const LENGTHS: [u64; 6] = [5000, 300, 700, 2000, 3000, 12_000];
+/// Every second stall or delay at a request or call. It outlasts timeouts of up to a minute.
+const LONG_STALL: u64 = 61_000;
 /// One choice in so many goes to code that runs only after a fault.
 const RECOVERY_SHARE: usize = 3;
 
@@ -48,9 +49,10 @@ impl Run {
     /// Reads it as it is displayed.
     fn read(text: &str) -> Option<Run> {
         let (seed, faults) = text.split_once(':')?;
-        let numbers =
-            faults.split_terminator(['.', ':']).map(|number| number.parse().ok()).collect::<Option<Vec<_>>>()?;
-        Some(Run { seed: seed.parse().ok()?, injections: numbers.chunks(4).map(Injection::of).collect::<Option<_>>()? })
+        let injection =
+            |text: &str| Injection::of(&text.split('.').map(|number| number.parse().ok()).collect::<Option<Vec<_>>>()?);
+        let injections = faults.split_terminator(':').map(injection).collect::<Option<_>>()?;
+        Some(Run { seed: seed.parse().ok()?, injections })
     }
 }
 
@@ -60,22 +62,33 @@ impl fmt::Display for Run {
     }
 }
 
-/// The faults that differ in their effect at a moment: those that find most bugs, and the others.
-fn faults(moment: Moment) -> [&'static [Fault]; 2] {
+/// The faults that differ in their effect at a moment: those that find most bugs, and the others. A delay has the
+/// effect of a stall unless the program `is_concurrent` there.
+fn faults(moment: Moment, is_concurrent: bool) -> [&'static [Fault]; 2] {
     use Fault::{Blackout, Crash, LongPartition, Partition, Pause, Restart, ShortPause, Shutdown, Stall};
+    use Fault::{LateStart, LateWakeUp, SlowCall, SlowWait};
     match moment {
-        Moment::Calls(_) => [&[Crash, Pause], &[ShortPause, Partition, Stall, Restart, Shutdown, Blackout]],
-        Moment::Awaits { .. } if moment.is_request() => {
-            [&[Crash, ShortPause, Stall], &[Pause, Partition, Restart, Shutdown, Blackout]]
+        Moment::Calls(_) if is_concurrent => {
+            [&[Crash, Pause, SlowCall], &[ShortPause, Partition, Stall, Restart, Shutdown, Blackout]]
         }
-        Moment::Awaits { .. } => [&[Crash], &[Pause, Partition, Stall, Restart, Shutdown, Blackout]],
+        Moment::Calls(_) => [&[Crash, Pause], &[ShortPause, Partition, SlowCall, Restart, Shutdown, Blackout]],
+        Moment::Awaits { .. } => match (moment.is_request(), is_concurrent) {
+            (true, true) => [&[Crash, ShortPause, SlowWait], &[Pause, Partition, Stall, Restart, Shutdown, Blackout]],
+            (true, false) => [&[Crash, ShortPause, SlowWait], &[Pause, Partition, Restart, Shutdown, Blackout]],
+            (false, true) => [&[Crash, SlowWait], &[Pause, Partition, Stall, Restart, Shutdown, Blackout]],
+            // Branches that only sleep are not seen as concurrent.
+            (false, false) => [&[Crash], &[Pause, Partition, Stall, Restart, Shutdown, Blackout, SlowWait]],
+        },
         Moment::Sends(..) => [&[Partition, LongPartition], &[]],
-        Moment::Returns(_) => [&[Crash, Stall], &[Pause]],
+        Moment::Returns(_) => [&[Crash, SlowCall], &[Pause]],
+        Moment::AwaitsBesideCall => [&[SlowWait], &[]],
+        Moment::Wakes => [&[LateWakeUp], &[]],
+        Moment::Spawns => [&[LateStart], &[]],
     }
 }
 
-/// A step of an earlier run.
-type Step = (Arc<Run>, NodeIx, u64);
+/// A visit of an earlier run.
+type Step = (Arc<Run>, Visit);
 
 /// What is known of a point.
 struct Reached {
@@ -83,6 +96,8 @@ struct Reached {
     depth: usize,
     count: usize,
     first: Step,
+    /// Whether any visit of a run with that many faults was concurrent.
+    is_concurrent: bool,
     /// Visits in runs without faults, and after faults.
     steps: [Vec<Step>; 2],
     tried: [usize; Fault::ALL.len()],
@@ -99,8 +114,9 @@ struct Pair<'a> {
 
 struct Search {
     rng: ChaCha8Rng,
-    /// The programs have no state directories, so they lose their data if several processes end.
+    /// The programs have no state directories, so a blackout loses their data.
     is_volatile: bool,
+    timeouts: Timeouts,
     points: BTreeMap<Point, Reached>,
     chosen: BTreeSet<Run>,
     coverage: Coverage,
@@ -110,6 +126,7 @@ impl Search {
     /// Adds the points that a run has reached after its last fault.
     fn learn(&mut self, run: Run, tracer: Tracer) {
         self.coverage.add(&tracer.returned);
+        self.is_volatile |= tracer.is_volatile;
         let (depth, run) = (run.injections.len(), Arc::new(run));
         let from = tracer.injected.last().map(|(time, _)| *time);
         if depth == DEPTH || tracer.injected.len() < depth {
@@ -117,14 +134,16 @@ impl Search {
         }
         let mut visits = BTreeMap::<Point, Vec<_>>::new();
         for visit in tracer.visits.iter().filter(|visit| Some(visit.time) > from) {
-            visits.entry(visit.point).or_default().push((visit.node, visit.step));
+            visits.entry(visit.point).or_default().push(*visit);
         }
         for (point, all) in visits {
-            let step = |&(node, step): &(NodeIx, u64)| (run.clone(), node, step);
+            let step = |visit: &Visit| (run.clone(), *visit);
             let (count, first) = (all.len(), step(&all[0]));
-            let new =
-                || Reached { depth, count, first: first.clone(), steps: Default::default(), tried: Default::default() };
-            let reached = self.points.entry(point).or_insert_with(new);
+            let reached = self.points.entry(point).or_insert_with(|| {
+                let (steps, tried) = Default::default();
+                Reached { depth, count, first: first.clone(), is_concurrent: false, steps, tried }
+            });
+            reached.is_concurrent |= depth <= reached.depth && all.iter().any(|visit| visit.is_concurrent);
             match depth {
                 0 => reached.steps[0].extend(all.sample(&mut self.rng, SAMPLES).map(step)),
                 _ => reached.steps[1].push(first),
@@ -133,29 +152,34 @@ impl Search {
     }
 
     fn pairs(&self) -> impl Iterator<Item = Pair<'_>> {
-        let pairs = self.points.iter().flat_map(|(point, reached)| {
-            let faults = faults(point.moment).into_iter().enumerate();
+        self.points.iter().flat_map(move |(point, reached)| {
+            let faults = faults(point.moment, reached.is_concurrent).into_iter().enumerate();
             faults.flat_map(move |(class, faults)| {
                 faults.iter().map(move |&fault| {
                     let tried = reached.tried[fault as usize];
+                    let class = if self.is_volatile && fault == Fault::Blackout { 0 } else { class };
                     // Without a location, one point can stand for several awaits.
                     let round = if point.moment.is_request() && reached.depth == 0 { tried / 2 } else { tried };
                     Pair { point, fault, tried, rank: (round + reached.depth + class, round, reached.count) }
                 })
             })
-        });
-        pairs.filter(|pair| !self.is_volatile || pair.fault != Fault::Blackout)
+        })
     }
 
     /// An untried pair in code that only runs with faults have reached: at a call that no other run makes, or else at a
-    /// request. Each such point gets its first kind of fault before any gets the second.
+    /// request. Each such point gets its first kind of fault before any gets the second, and those come last that
+    /// differ from an ordinary one only in the result of the call before.
     fn recovery_pair(&self) -> Option<Pair<'_>> {
         let is_ordinary = |point: &Point| !self.points[point].steps[0].is_empty();
-        let ordinary = BTreeSet::from_iter(self.points.keys().filter(|point| is_ordinary(point)).map(Point::site));
+        let ordinary = self.points.keys().filter(|point| is_ordinary(point));
+        let sites = BTreeSet::from_iter(ordinary.clone().map(Point::site));
+        let moments = BTreeSet::from_iter(ordinary.map(|point| (point.site(), point.moment)));
         let ranked = self.pairs().filter(|pair| pair.tried == 0 && !is_ordinary(pair.point)).filter_map(|pair| {
-            let (is_known, reached) = (ordinary.contains(&pair.point.site()), &self.points[pair.point]);
-            let kind = faults(pair.point.moment)[0].iter().position(|&fault| fault == pair.fault)?;
-            let rank = (reached.depth, kind, is_known, reached.count);
+            let (is_known, reached) = (sites.contains(&pair.point.site()), &self.points[pair.point]);
+            let kind =
+                faults(pair.point.moment, reached.is_concurrent)[0].iter().position(|&fault| fault == pair.fault)?;
+            let is_similar = moments.contains(&(pair.point.site(), pair.point.moment));
+            let rank = (reached.depth, kind, is_known, is_similar, reached.count);
             (!is_known || pair.point.moment.is_request()).then_some((rank, pair))
         });
         ranked.min_by_key(|(rank, _)| *rank).map(|(_, pair)| pair)
@@ -174,18 +198,21 @@ impl Search {
         let later = reached.steps[1 - tried % 2]
             .choose(&mut self.rng)
             .or_else(|| reached.steps[tried % 2].choose(&mut self.rng));
-        let is_long = tried % 2 == 1 && fault == Fault::Stall && point.moment.is_request();
-        let (earlier, node, step) =
-            later.filter(|_| reached.depth > 0 || tried > usize::from(is_long)).unwrap_or(&reached.first).clone();
-        let length = match tried {
+        let is_slow_request = matches!(fault, Fault::Stall | Fault::SlowWait) && point.moment.is_request();
+        let is_long = tried % 2 == 1 && (is_slow_request || fault == Fault::SlowCall);
+        let is_later = reached.depth > 0 || tried > usize::from(is_slow_request);
+        let (earlier, visit) = later.filter(|_| is_later).unwrap_or(&reached.first);
+        let usual = match tried {
             0 => LENGTHS[0],
             _ if is_long => LONG_STALL,
             _ => LENGTHS[self.rng.random_range(0..LENGTHS.len())],
         };
-        let mut run = Run::clone(&earlier);
-        run.injections.push(Injection { node, step, fault, millis: fault.millis().unwrap_or(length) });
-        let is_allowed = !self.is_volatile || run.injections.iter().filter(|it| it.fault.loses_memory()).count() < 2;
-        (is_allowed && self.chosen.insert(run.clone())).then_some(run)
+        let length = fault.length(Duration::from_millis(usual), self.timeouts);
+        // Successive tries hit different tasks. Of tasks that wake each other, the last is most likely to sleep.
+        let candidate = visit.candidates - 1 - (tried % visit.candidates as usize) as u32;
+        let mut run = Run::clone(earlier);
+        run.injections.push(visit.injection(fault, length.as_millis().try_into().unwrap_or(u32::MAX), candidate));
+        self.chosen.insert(run.clone()).then_some(run)
     }
 }
 
@@ -195,13 +222,14 @@ impl Builder {
     ///
     /// Every `await` and every call into the fleet is an injection point, also in spawned tasks, and rare ones come
     /// first. There the process crashes, restarts at once, shuts down, is paused or cut off for longer than its lease,
-    /// or blocks its runtime for up to a minute; or all processes crash. Calls then end as unknown or refused, reads
-    /// are stale, jobs are repeated, and the program's timeouts expire. Code that runs only after a fault gets up to a
-    /// third of the runs at once, with up to three faults in a run. [`Coverage`] says what was tried.
+    /// or blocks its runtime for up to a minute; or all processes crash; or one call or task is late while the others
+    /// run. Calls then end as unknown or refused, reads are stale, jobs are repeated, tasks overtake each other, and
+    /// the program's timeouts expire. Code that runs only after a fault gets up to a third of the runs at once, with up
+    /// to three faults in a run. [`Coverage`] says what was tried.
     ///
     /// A run without faults ends at [`until`](Self::until), or 20 seconds after the test's last event. After injected
-    /// faults the programs get that much time again. Random faults, if the test has any, run first and apart from the
-    /// search. [Without state directories](Self::without_state_dir), the search ends only one process in a run.
+    /// faults the programs get that much time again. A longer lease in the [`config`](Self::config) lengthens that
+    /// time and the faults. Random faults, if the test has any, run first and apart from the search.
     ///
     /// The test must describe no cluster, and it fails if the programs are not deterministic.
     #[must_use]
@@ -234,7 +262,8 @@ impl Builder {
         self.repeat(&Run { seed, injections: Vec::new() }, None)?;
         let mut search = Search {
             rng: ChaCha8Rng::seed_from_u64(seed),
-            is_volatile: !self.programs.has_state_dir(),
+            is_volatile: false,
+            timeouts: self.fleet_timeouts(),
             points: BTreeMap::new(),
             chosen: BTreeSet::new(),
             coverage: Coverage::default(),
@@ -269,8 +298,9 @@ impl Builder {
         let mut simulation = self.of_seed(run.seed, &[]).build()?;
         simulation.trace_programs(&run.injections, recording);
         let last_event = self.own_events().max().unwrap_or_default();
-        let mut end = self.script.scenario.until.unwrap_or(last_event + FLEET_SETTLE_TIME);
-        let settle_time = FLEET_SETTLE_TIME.max(end.saturating_sub(last_event));
+        let settle_time = self.fleet_settle_time();
+        let mut end = self.script.scenario.until.unwrap_or(last_event + settle_time);
+        let settle_time = settle_time.max(end.saturating_sub(last_event));
         while simulation.now() < end && simulation.violations().is_empty() {
             simulation.run_until(end);
             let injected = simulation.programs.tracer.iter().flat_map(|tracer| &tracer.injected);

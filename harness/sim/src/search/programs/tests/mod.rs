@@ -1,3 +1,5 @@
+mod config;
+mod delays;
 mod tasks;
 
 use super::*;
@@ -85,7 +87,9 @@ fn a_run_whose_fault_is_not_reached_is_no_pass() {
         let failure = test.failure_of(&Run::read(selection).unwrap(), None).unwrap().unwrap();
         assert!(failure.what.contains("never reaches"), "{failure}");
     }
-    assert_eq!(["1", "1:0.5", "1:0.5.99.1", "x:"].map(Run::read), [None, None, None, None]);
+    for text in ["1", "1:0.5", "1:0.5.99.1", "x:", "1:0.5.9.1", "1:0.5.0.1.0.0"] {
+        assert_eq!(Run::read(text), None, "{text}");
+    }
 }
 
 #[test]

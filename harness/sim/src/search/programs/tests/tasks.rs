@@ -89,14 +89,14 @@ async fn charge(rows: Arc<Seen>, latency: Duration, limit: Duration) {
 #[test]
 fn a_request_outside_the_fleet_hits_its_timeout() {
     let tests = [
-        test(|_, rows| charge(rows, ms(2), SECOND * 2)),
+        test(|_, rows| charge(rows, ms(2), SECOND * 3)),
         test(|_, rows| async { drop(tokio::spawn(charge(rows, ms(2), SECOND * 60))) }),
         test(|_, rows| async { drop(tokio::spawn(charge(rows, ms(80), SECOND * 30))) }),
     ];
     for test in tests {
         let found = failure(on_one_node(test).search(50));
         assert!(found.what.contains("charged twice") && found.difference.is_none(), "{found}");
-        assert!(found.injected.last().unwrap().contains("blocks its runtime"), "{found}");
+        assert!(found.injected.last().unwrap().contains("delays one task"), "{found}");
     }
 }
 
