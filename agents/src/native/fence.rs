@@ -9,7 +9,8 @@ use crate::standard::{Answer, ExitStatus};
 /// `target` is the name of a node, or what `pcmk_host_map` or the device's parameter `plug` has in its place. A device
 /// without `pcmk_host_list` and `pcmk_host_map` is used for every node.
 ///
-/// No method may block. One that returns [`Progress::Later`] is called again at that time.
+/// No method may block. One that returns [`Progress::Later`] is called again at that time. A panic fails the
+/// action.
 pub trait FenceAgent: Send {
     /// Powers the target off. Return [`ExitStatus::OK`] only when it **is** off: its services then start elsewhere.
     fn off(&mut self, target: &str, context: &Context<'_>) -> Progress;

@@ -31,13 +31,18 @@
 //! ```
 
 mod fence;
+mod panics;
 mod registry;
 
 pub use fence::FenceAgent;
-pub use registry::Registry;
+pub use registry::{Fitness, Registry};
 
 use crate::standard::{Answer, ExecutionStatus, ExitStatus, Parameters};
 use core::time::Duration;
+
+/// What an agent without a [`promotion_score`](Agent::promotion_score) returns. Scores end at a million, and a program
+/// that means "never" writes `i32::MIN`.
+const NO_OWN_SCORE: i32 = -2_000_000_011;
 
 /// The facts about a run that an agent gets.
 #[derive(Debug, Clone, Copy)]
@@ -94,6 +99,8 @@ fn unimplemented_action(context: &Context<'_>) -> Progress {
 /// A resource that is managed in process. The rules are those of every OCF agent [RA-2.6]: `start` and `stop` may be
 /// repeated, `stop` of something stopped is [`ExitStatus::OK`], a `monitor` that is not sure must not return
 /// [`ExitStatus::NOT_RUNNING`]. No method may block: an action that takes time returns [`Progress::Later`].
+///
+/// A panic in a method fails its action. The agent is kept, because only it can stop what it has started.
 pub trait Agent: Send {
     /// Brings the resource fully online; with roles: unpromoted.
     fn start(&mut self, context: &Context<'_>) -> Progress;
@@ -151,8 +158,11 @@ pub trait Agent: Send {
     /// a negative score or none is not, unless a constraint prefers it.
     ///
     /// A cluster node asks after each action, also after each monitor, and withdraws the score after a stop.
+    ///
+    /// Without this method, the node gives small scores: the primary stays, and a running replica comes next. A copy
+    /// that has not run beside the last primary gets none.
     fn promotion_score(&self) -> Option<i32> {
-        None
+        Some(NO_OWN_SCORE)
     }
 
     /// The meta-data document, if the agent has one.

@@ -7,7 +7,7 @@ mod service;
 
 use agents::Exit;
 use agents::native::Registry;
-use harness::node::{EmbeddedNode, EmbeddedOutput, MemoryStorage, NodeConfig, Outcome, RequestId};
+use harness::node::{EmbeddedNode, EmbeddedOutput, MemoryStorage, NodeConfig, Outcome, RequestError, RequestId};
 use service::{PowerSwitch, Replica, Site};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -18,6 +18,8 @@ type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
 
 /// The time since 1970 when `now` is zero.
 const EPOCH: Duration = Duration::from_secs(1_800_000_000);
+/// A real program reads this from its configuration.
+const SECRET: &str = "9f4c1fd44f0bd8db1d6b3d1ef8f5a4ed";
 
 fn member(id: u16) -> (u16, String, SocketAddr) {
     (id, format!("n{id}"), ([127, 0, 0, 1], 7000 + id).into())
@@ -39,7 +41,7 @@ impl Machines {
     fn boot(&mut self, id: u16) -> Result {
         let name = member(id).1;
         // The members at the time when this one was new.
-        let config = NodeConfig::builder(&name, EPOCH).members((1..=id.max(3)).map(member)).build()?;
+        let config = NodeConfig::builder(&name, EPOCH).members((1..=id.max(3)).map(member)).secret(SECRET).build()?;
         self.site.state().switched_off.remove(&name);
         let (mut agents, site, switch) = (Registry::default(), self.site.clone(), self.site.clone());
         agents.register("demo", "Replica", move |_| Box::new(Replica::new(site.clone(), &name)));
@@ -82,10 +84,12 @@ impl Machines {
         }
     }
 
-    fn run_until(&mut self, done: impl Fn(&Machines) -> Result<bool>) -> Result {
+    fn run_until(&mut self, done: impl Fn(&Machines) -> bool) -> Result {
         let deadline = self.now + Duration::from_secs(60);
-        while !done(self)? {
-            assert!(self.now < deadline, "no progress for a minute");
+        while !done(self) {
+            if self.now >= deadline {
+                return Err("no progress for a minute".into());
+            }
             for _ in 0..50 {
                 self.now += Duration::from_millis(5);
                 (1..=5).for_each(|id| self.drive(id));
@@ -95,26 +99,25 @@ impl Machines {
     }
 
     /// Submits a request to n3, and waits until it is stored.
-    fn ask(&mut self, submit: impl FnOnce(&mut EmbeddedNode, Duration) -> RequestId) -> Result {
-        let key = (3, submit(self.nodes.get_mut(&3).ok_or("n3 is down")?, self.now));
-        self.run_until(|machines| Ok(machines.outcomes.contains_key(&key)))?;
-        match self.outcomes.remove(&key) {
-            Some(Outcome::Stored) => Ok(()),
-            other => Err(format!("the request has ended as {other:?}").into()),
+    fn ask(&mut self, submit: impl Fn(&mut EmbeddedNode, Duration) -> RequestId) -> Result {
+        loop {
+            let key = (3, submit(self.nodes.get_mut(&3).ok_or("n3 is down")?, self.now));
+            self.run_until(|machines| machines.outcomes.contains_key(&key))?;
+            match self.outcomes.remove(&key) {
+                Some(Outcome::Stored) => return Ok(()),
+                // It has not joined yet.
+                Some(Outcome::Refused(RequestError::NoQuorum)) if self.now < Duration::from_secs(60) => {}
+                other => return Err(format!("the request has ended as {other:?}").into()),
+            }
         }
-    }
-
-    /// Where the log runs, as n3 knows it.
-    fn places(&self) -> Result<Vec<policy_core::Place>> {
-        Ok(self.nodes[&3].cluster()?.plan(EPOCH + self.now)?.running("log").to_vec())
     }
 
     fn await_copies(&mut self, count: usize) -> Result {
         self.run_until(|machines| {
-            let places = machines.places()?;
-            Ok(places.len() == count && places.iter().any(|place| place.promoted))
+            let places = machines.nodes[&3].running("log");
+            places.len() == count && places.iter().any(|place| place.promoted)
         })?;
-        let places: Vec<String> = self.places()?.iter().map(ToString::to_string).collect();
+        let places: Vec<String> = self.nodes[&3].running("log").iter().map(ToString::to_string).collect();
         println!("{:6.2}s the log runs on {}", self.now.as_secs_f64(), places.join(", "));
         Ok(())
     }
@@ -123,7 +126,6 @@ impl Machines {
 fn main() -> Result {
     let mut machines = Machines::default();
     (1..=3).try_for_each(|id| machines.boot(id))?;
-    machines.run_until(|machines| Ok(machines.nodes[&3].group().len() == 3 && machines.nodes[&3].status().quorate))?;
     machines
         .ask(|node, now| node.change(now, |cluster| service::describe(cluster).prefers_promoted("log", "n1", 50)))?;
     machines.await_copies(3)?;

@@ -5,7 +5,7 @@ use std::path::Path;
 
 /// The modules of the types that `Services` holds and routes between.
 const COMPONENTS: &str = "connections detection fencing link machines membership outgoing ownership peers planning \
-    problems records request shutdown storage upgrade watchdog";
+    problems promotion records request shutdown storage upgrade watchdog";
 
 /// The code of each file, by its path below `src`.
 fn sources() -> BTreeMap<String, String> {

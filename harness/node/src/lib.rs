@@ -9,7 +9,10 @@
 //! use harness_node::{EmbeddedNode, EmbeddedOutput, MemoryStorage, NodeConfig};
 //! use std::time::{Duration, UNIX_EPOCH};
 //!
-//! let config = NodeConfig::builder("n1", UNIX_EPOCH.elapsed()?).members([(1, "n1", ([10, 0, 0, 1], 5405))]).build()?;
+//! let config = NodeConfig::builder("n1", UNIX_EPOCH.elapsed()?)
+//!     .members([(1, "n1", ([10, 0, 0, 1], 5405))])
+//!     .secret("9f4c1fd44f0bd8db1d6b3d1ef8f5a4ed")
+//!     .build()?;
 //! let (storage, mut now) = (MemoryStorage::default(), Duration::ZERO);
 //! let mut node = EmbeddedNode::new(config, Registry::default(), storage.load(), now)?;
 //! while !node.is_dc() {
@@ -69,9 +72,11 @@ mod pacemaker;
 pub mod peers;
 mod planning;
 mod problems;
+mod promotion;
 mod records;
 mod remote;
 mod request;
+mod request_error;
 mod ring;
 #[doc(hidden)]
 pub mod risks;
@@ -93,6 +98,8 @@ mod layers;
 pub use cib::empty_cib;
 pub use config::builder::{ConfigError, NodeConfigBuilder};
 pub use config::{NodeConfig, NodeError};
+#[cfg(unix)]
+pub use embedded::FileStorage;
 pub use embedded::{EmbeddedNode, EmbeddedOutput, MemoryStorage, Outcome, RequestId};
 #[doc(hidden)]
 pub use event::typed::{EventOr, NodeEvent, RefusalReason, RefusedOperation};
@@ -111,8 +118,11 @@ pub use request::cleanup::Cleanup;
 #[doc(hidden)]
 pub use request::host_rights::{HostRights, restricted_hosts};
 pub use request::permissions::Asker;
-pub use request::{Reply, Request, RequestError, agent_writes};
+pub use request::{FenceAction, Reply, Request, agent_writes};
+pub use request_error::{Obstacle, RequestError};
 pub use ring::{Parcel, RingMember, RingOutput, Wish};
+#[doc(inline)]
+pub use risks::Fault;
 pub use schedule::Plan;
 pub use schedule::saved_inputs::{InputPlace, SavedInput, Series};
 pub use services::outputs::{Output, ServicesOutput};

@@ -284,7 +284,7 @@ pub struct Simulation {
     shared: application::native_agents::Shared,
     /// Agents of processes that have ended.
     dead_processes: Vec<std::sync::Mutex<agents::native::Registry>>,
-    dead: Vec<std::sync::Mutex<Box<dyn agents::native::Agent>>>,
+    dead: Vec<std::sync::Mutex<Box<dyn Send>>>,
     #[cfg(feature = "programs")]
     programs: application::programs::Programs,
     commands: Vec<Command>,

@@ -250,7 +250,7 @@ fn send_to_every_input(cluster: &mut Cluster, text: &str, other: &str, bytes: &[
     cluster.ask(0, Request::CleanUp { resource: Some(own(text)), node: Some(own(other)) });
     cluster.ask(0, Request::ClearFailures { resource: Some(own(text)), operation: Some((own(other), 10)), node: None });
     cluster.ask(0, Request::ForgetFencing(Some(own(text))));
-    cluster.ask(0, Request::Fence { number: 4, target: format!("x{text}"), action: own(other) });
+    cluster.ask(0, Request::Fence { number: 4, target: format!("x{text}"), action: other.into() });
     cluster.pass(3);
 
     // The network, and a remote host.

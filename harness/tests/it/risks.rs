@@ -36,8 +36,8 @@ const NOT_SETTINGS: &[&str] = &[
     "`crm corosync push --force`",
     "Restoring a backup",
     "`allow-duplicate=true`",
-    "`set_boot_id`",
     "`Config::in_memory()`",
+    "`trusted_network()`",
     "`go_on_without_majority`",
 ];
 

@@ -4,7 +4,7 @@ use cib_core::crmsh::ConfigureError;
 use cib_core::xml::TextError;
 
 /// Why a [`Cluster`](crate::Cluster) has no plan.
-#[derive(Debug, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ClusterError {
     /// A call names a node that the cluster does not have.

@@ -15,6 +15,14 @@ pub struct Place {
     pub promoted: bool,
 }
 
+impl Place {
+    /// A copy on this node.
+    #[must_use]
+    pub fn new(node: impl Into<String>, promoted: bool) -> Place {
+        Place { node: node.into(), promoted }
+    }
+}
+
 /// The places of all resources, by their configured names.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Places {

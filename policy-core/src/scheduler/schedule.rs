@@ -29,7 +29,7 @@ impl Options {
 }
 
 /// Why a document cannot be scheduled.
-#[derive(Debug, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
     /// The root element is not `cib`.

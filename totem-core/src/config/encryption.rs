@@ -19,6 +19,13 @@ impl Config {
     }
 }
 
+impl super::Totem {
+    /// The bytes of an inline `key`: its text and a zero byte.
+    pub fn inline_key(&self) -> Option<Vec<u8>> {
+        self.key.as_ref().map(|text| [text.as_bytes(), &[0]].concat())
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use crate::config::{Config, Host, Mode};

@@ -24,7 +24,7 @@ use bytes::{BufMut, Bytes};
 use chacha20poly1305::aead::{Aead, Payload};
 use chacha20poly1305::{ChaCha20Poly1305, KeyInit, Nonce};
 use hkdf::Hkdf;
-use sha2::Sha256;
+use sha2::{Digest, Sha256, Sha512};
 use std::collections::BTreeMap;
 
 use super::Siv;
@@ -171,6 +171,14 @@ impl std::fmt::Debug for Secret {
 }
 
 impl Secret {
+    /// A shorter secret of a program can be guessed.
+    pub const MIN_LEN: usize = 16;
+
+    /// Expands the secret of a program to an inline `key` of the length that [`new`](Self::new) requires.
+    pub fn expand(secret: &[u8]) -> String {
+        Sha512::digest(secret).iter().map(|byte| format!("{byte:02x}")).collect()
+    }
+
     /// The key file's bytes, for one cluster. Clusters with the same file but another name cannot read each other's
     /// packets.
     ///

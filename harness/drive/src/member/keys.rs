@@ -23,9 +23,8 @@ pub(crate) fn key(config: &Config) -> Result<Option<Vec<u8>>, RingError> {
     if !totem.is_protected() {
         return Ok(None);
     }
-    let key = match &totem.key {
-        // An inline key is its text and a zero byte.
-        Some(text) => [text.as_bytes(), &[0]].concat(),
+    let key = match totem.inline_key() {
+        Some(key) => key,
         None => {
             let reason = |e: &io::Error| e.to_string().split(" (os error").next().unwrap_or_default().to_owned();
             fs::read(&totem.keyfile)

@@ -242,12 +242,7 @@ fn answer(node: &mut Services, now: Duration, number: u64, caller: Asker, reques
             Ok(Err(code)) => return refused(code.text()),
             Err(error) => return refused(error),
         },
-        Request::Fence { target, action } => {
-            if !matches!(action.as_str(), "off" | "reboot" | "on") {
-                return refused(format!("'{action}' is not a fencing action. Use off, reboot or on"));
-            }
-            NodeRequest::Fence { number, target, action }
-        }
+        Request::Fence { target, action } => NodeRequest::Fence { number, target, action: action.as_str().into() },
         Request::ConfirmDown { target } => NodeRequest::ConfirmDown { number, target },
         Request::CleanUp { resource, node } => NodeRequest::CleanUp { resource, node },
         Request::ClearFailures { resource, operation, node } => {

@@ -4,11 +4,12 @@ use super::{Adapters, Beside, Clock, Disk, DiskError, DriveError, Listener, OnRe
 use crate::desk::Desk;
 use crate::priority;
 use crate::ring::RingError;
-use crate::supervisor::Supervision;
+use crate::supervisor::{Record, Supervision};
 use crate::threads;
 use crate::transport::{Transport, random};
 use agents::native::Registry;
 use agents::process::Places;
+use cib_core::replica::store::FILE;
 use harness_node::timeline::Line;
 use harness_node::{Node, NodeConfig, NodeError, Services};
 use std::future::Future;
@@ -99,6 +100,8 @@ pub struct Embedded {
     clock: Clock,
     transport: Transport,
     disk: Disk,
+    /// What earlier processes have left running since the machine booted.
+    record: Record,
     desk: Desk,
     agents: Registry,
     places: Places,
@@ -113,13 +116,21 @@ impl Embedded {
     /// with an empty configuration.
     ///
     /// # Errors
-    /// Something cannot be used. Nothing has been sent yet.
+    /// Something cannot be used, or the configuration has neither encryption nor `crypto_cipher: none`. Nothing has
+    /// been sent yet.
     pub fn open(mut config: NodeConfig, state_dir: impl Into<PathBuf>) -> Result<Embedded, StartError> {
-        let mut disk = Disk::open(state_dir)?;
+        if config.totem.is_unencrypted_by_default() {
+            return Err(NodeError::Unprotected.into());
+        }
+        let state_dir = state_dir.into();
+        let mut disk = Disk::open(&state_dir)?;
         let (transport, links) = Transport::open(&config.totem)?;
         let clock = Clock::default();
         config.epoch = clock.epoch();
         config.life = disk.begin_life()?;
+        // In a directory of its own, so that no backup has it. If that cannot be made, the node logs it and goes on.
+        let has_run_unrecorded = std::fs::create_dir(state_dir.join("run")).is_ok() && state_dir.join(FILE).exists();
+        let record = Record::read(&state_dir.join("run/node"), has_run_unrecorded);
         config.links = links;
         config.receive_room = Some(transport.receive_room());
         config.process_id = std::process::id();
@@ -132,6 +143,7 @@ impl Embedded {
             clock,
             transport,
             disk,
+            record,
             desk,
             agents: Registry::default(),
             places: Places::default(),
@@ -221,11 +233,71 @@ impl Embedded {
         };
         let beside = Beside { native: self.agents, looks: Some(self.looks.1), ..Beside::default() };
         runtime.block_on(async {
-            let mut supervision = Supervision::default();
+            let mut supervision = Supervision::recording(self.record);
             tokio::select! {
                 end = drive_supervised(self.node, adapters, &mut supervision, beside) => end,
                 _ = gone => Err(DriveError::Ended { code: 1 }),
             }
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use agents::{Agent, Context, ExitStatus, Progress};
+    use std::net::UdpSocket;
+    use std::sync::{Arc, Mutex};
+
+    /// Its monitor returns the shared status.
+    struct Job(Arc<Mutex<ExitStatus>>, mpsc::UnboundedSender<&'static str>);
+
+    impl Job {
+        fn enter(&self, action: &'static str, status: ExitStatus) -> Progress {
+            *self.0.lock().unwrap() = status;
+            _ = self.1.send(action);
+            ExitStatus::OK.into()
+        }
+    }
+
+    impl Agent for Job {
+        fn start(&mut self, _: &Context<'_>) -> Progress {
+            self.enter("start", ExitStatus::OK)
+        }
+        fn stop(&mut self, _: &Context<'_>) -> Progress {
+            self.enter("stop", ExitStatus::NOT_RUNNING)
+        }
+        fn monitor(&mut self, _: &Context<'_>) -> Progress {
+            (*self.0.lock().unwrap()).into()
+        }
+    }
+
+    #[tokio::test]
+    async fn a_service_that_cannot_be_probed_after_a_restart_is_stopped() {
+        let (directory, status) = (tempfile::tempdir().unwrap(), Arc::new(Mutex::new(ExitStatus::NOT_RUNNING)));
+        for (probe, expected) in [(ExitStatus::NOT_RUNNING, "start"), (ExitStatus::INSTALLED, "stop")] {
+            *status.lock().unwrap() = probe;
+            let address = UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+            let config = NodeConfig::builder("n1", Duration::ZERO)
+                .members([(1, "n1", address)])
+                .secret("the secret of a single node")
+                .initial_configuration("primitive job ocf:demo:Job\nproperty stonith-enabled=false dc-deadtime=1s");
+            let (mut agents, status, (sender, mut actions)) =
+                (Registry::default(), status.clone(), mpsc::unbounded_channel());
+            agents.register("demo", "Job", move |_| Box::new(Job(status.clone(), sender.clone())));
+            let (config, deadline) = (config.build().unwrap(), tokio::time::Instant::now() + Duration::from_secs(60));
+            // The last node releases the directory when its thread ends.
+            let node = loop {
+                match Embedded::open(config.clone(), directory.path()) {
+                    Ok(node) => break node.agents(agents),
+                    Err(error) => assert!(tokio::time::Instant::now() < deadline, "{error}"),
+                }
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            };
+            tokio::select! {
+                end = node.run(std::future::pending()) => panic!("the node has ended: {end:?}"),
+                action = tokio::time::timeout_at(deadline, actions.recv()) => assert_eq!(action, Ok(Some(expected))),
+            }
+        }
     }
 }

@@ -56,6 +56,11 @@ impl Supervision {
         Supervision { line: Some((sender, task)), record: Some(record), ..Supervision::default() }
     }
 
+    /// For a node without a supervisor, whose next process still has to know what it has left running.
+    pub(crate) fn recording(record: Record) -> Supervision {
+        Supervision { record: Some(record), ..Supervision::default() }
+    }
+
     /// The node begins to serve, and takes over what its last process has left.
     pub(crate) fn begin(&mut self, node: &mut Services) -> io::Result<()> {
         let Some(record) = &mut self.record else { return Ok(()) };

@@ -27,7 +27,7 @@ const MAX_LINKS: usize = 8;
 /// With more members, a token rotation would take longer than the ring's timers allow.
 const MAX_MEMBERS: usize = 64;
 /// Minimum length of a secret, in bytes.
-const MIN_SECRET_LEN: usize = 16;
+const MIN_SECRET_LEN: usize = totem_core::link::Secret::MIN_LEN;
 /// Limits of [`Config::suspect_after`].
 const SUSPECT_AFTER: std::ops::RangeInclusive<Duration> = Duration::from_millis(200)..=Duration::from_secs(60);
 /// The default lease, in multiples of [`Config::suspect_after`]. It covers two rotations of an idle token (0.4), the

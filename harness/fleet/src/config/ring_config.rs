@@ -1,12 +1,12 @@
 //! Translates a fleet's [`Config`] into the ring's configuration.
 
 use crate::config::{Config, ConfigError};
-use sha2::{Digest, Sha512};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 use totem_core::config::{self as engine, Host, Mode};
+use totem_core::link::Secret;
 use totem_core::wire::NodeId;
 
 /// How long to retry a host name: when members start together, their names appear one by one.
@@ -177,7 +177,7 @@ impl Plan {
         let protection = config
             .secret
             .as_ref()
-            .map_or_else(String::new, |secret| format!(" crypto_model: metronome\n key: {}\n", expand_secret(secret)));
+            .map_or_else(String::new, |secret| format!(" crypto_model: metronome\n key: {}\n", Secret::expand(secret)));
         let text = format!(
             "totem {{\n version: 2\n transport: knet\n cluster_name: {}\n token: {}\n token_coefficient: 0\n\
              {protection}{interfaces}}}\nquorum {{\n provider: corosync_votequorum\n\
@@ -191,11 +191,6 @@ impl Plan {
         let engine = engine::Config::read(&text, Mode::Legacy, &host);
         Ok(Plan { engine: engine.map_err(|error| ConfigError::Engine(error.to_string()))?, ports, addresses })
     }
-}
-
-/// Expands a secret to the 128 bytes that the link layer requires.
-fn expand_secret(secret: &[u8]) -> String {
-    Sha512::digest(secret).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 #[cfg(test)]

@@ -34,7 +34,7 @@ pub(crate) fn without_histories(cib: &Document) -> Document {
     copy
 }
 
-fn nvpairs<'d>(doc: &'d Document, owner: XmlNode, set: &'d str) -> impl Iterator<Item = (&'d str, &'d str)> {
+pub(crate) fn nvpairs<'d>(doc: &'d Document, owner: XmlNode, set: &'d str) -> impl Iterator<Item = (&'d str, &'d str)> {
     doc.children_named(owner, set)
         .flat_map(move |s| doc.children_named(s, "nvpair"))
         .filter_map(|p| Some((doc.attr(p, "name")?, doc.attr(p, "value")?)))
@@ -104,6 +104,15 @@ pub(crate) fn history_of(cib: &Document, node: &str, resource: &str) -> Option<X
 /// Whether that history has an entry.
 pub(crate) fn has_history(cib: &Document, node: &str, resource: &str) -> bool {
     history_of(cib, node, resource).is_some_and(|history| cib.children(history).next().is_some())
+}
+
+/// The last failure in a history. A probe that found the resource in an unexpected role is only recorded like one.
+pub(crate) fn last_failure(cib: &Document, history: XmlNode) -> Option<XmlNode> {
+    cib.children(history).find(|&entry| {
+        let text = |name| cib.attr(entry, name).unwrap_or_default();
+        let is_probe = || text("operation") == "monitor" && text("interval") == "0" && text("op-status") == "0";
+        text("id").ends_with("_last_failure_0") && !(is_probe() && matches!(text("rc-code"), "0" | "7" | "8"))
+    })
 }
 
 /// Adds a member to the input of the scheduler.

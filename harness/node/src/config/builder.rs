@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 use totem_core::config::{Cmap, Config, Host, Invalid, Mode, Parsed, Value};
-use totem_core::link::Settings;
+use totem_core::link::{Guard, Secret, Settings};
 use totem_core::wire::NodeId;
 
 /// The upper limit for path MTU discovery: that of Ethernet.
@@ -18,7 +18,7 @@ type Ports = BTreeMap<(NodeId, u8), u16>;
 /// A member's id, name and address.
 pub(crate) type Listed = (u16, String, SocketAddr);
 
-/// Builds a [`NodeConfig`] with one unencrypted link and majority quorum. Made by [`NodeConfig::builder`].
+/// Builds a [`NodeConfig`] with one link and majority quorum. Made by [`NodeConfig::builder`].
 ///
 /// All nodes of a cluster need the same settings.
 #[derive(Clone, Debug)]
@@ -31,6 +31,18 @@ pub struct NodeConfigBuilder {
     token_timeout: Duration,
     two_node: bool,
     configuration: String,
+    secret: Option<Hidden>,
+    is_trusted: bool,
+}
+
+/// A secret, which `Debug` does not show.
+#[derive(Clone)]
+struct Hidden(Vec<u8>);
+
+impl std::fmt::Debug for Hidden {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("...")
+    }
 }
 
 /// Why a [`NodeConfigBuilder`] refuses its settings.
@@ -64,6 +76,15 @@ pub enum ConfigError {
     /// [`NodeConfigBuilder::two_node`] is set for this number of members.
     #[error("two_node needs exactly two members, but there are {0}")]
     NotTwoNodes(usize),
+    /// A member is not on loopback, and there is neither a secret nor a trusted network.
+    #[error(
+        "the members use a network, but have no secret: anybody there could control the cluster. Give all the same \
+         .secret(...); `openssl rand -hex 32` makes one. To join a cluster without one, use .trusted_network()"
+    )]
+    NoSecret,
+    /// The secret has only so many bytes.
+    #[error("a secret of {0} bytes can be guessed: the minimum is {min}", min = Secret::MIN_LEN)]
+    ShortSecret(usize),
     /// The token timeout is less than a millisecond, or more than an hour.
     #[error("the token timeout {0:?} is out of range")]
     TokenTimeout(Duration),
@@ -77,6 +98,8 @@ pub enum ConfigError {
 
 impl NodeConfig {
     /// Begins the configuration of the node `name`. `epoch` is the time since 1970 when the driver's `now` is zero.
+    ///
+    /// Take it from the real clock at each start: only that tells two starts with empty storage apart.
     pub fn builder(name: impl Into<String>, epoch: Duration) -> NodeConfigBuilder {
         NodeConfigBuilder {
             name: name.into(),
@@ -86,6 +109,8 @@ impl NodeConfig {
             token_timeout: Duration::from_secs(3),
             two_node: false,
             configuration: String::new(),
+            secret: None,
+            is_trusted: false,
         }
     }
 
@@ -113,7 +138,11 @@ impl NodeConfig {
         }
         let (totem, ports) = builder.resolve(parsed)?;
         let links = self.links.clone().map(|links| Settings { config: totem.clone(), ..links });
-        Ok(NodeConfig { totem, ports, links, ..self.clone() })
+        NodeConfig { totem, ports, links, ..self.clone() }.with_protection()
+    }
+
+    fn with_protection(self) -> Result<NodeConfig, ConfigError> {
+        self.check_protection().map_or(Err(ConfigError::NoSecret), |()| Ok(self))
     }
 }
 
@@ -128,6 +157,18 @@ impl NodeConfigBuilder {
     ) -> Self {
         self.members.extend(members.into_iter().map(|(id, name, address)| (id, name.into(), address.into())));
         self
+    }
+
+    /// Encrypts and authenticates all datagrams, and rejects recorded ones. All members need the same secret, of at
+    /// least 16 bytes. Optional if all addresses are on loopback.
+    pub fn secret(self, secret: impl AsRef<[u8]>) -> Self {
+        Self { secret: Some(Hidden(secret.as_ref().to_vec())), ..self }
+    }
+
+    /// Allows plain datagrams if there is no [`secret`](Self::secret). Whoever can send one to a member controls the
+    /// cluster, so this is for a transport that encrypts and authenticates by itself.
+    pub fn trusted_network(self) -> Self {
+        Self { is_trusted: true, ..self }
     }
 
     /// Names the cluster; `cluster` by default. A node refuses data that was stored under another name.
@@ -161,12 +202,15 @@ impl NodeConfigBuilder {
         let mut cib = empty_cib();
         crmsh::configure(&mut cib, &self.configuration)?;
         let interface_mtu = BTreeMap::from([(0, MTU)]);
-        Ok(NodeConfig {
+        let secret = totem.totem.inline_key().map(|key| Secret::new(&self.cluster_name, &key));
+        let protection = secret.map(|secret| Guard::from(secret.expect("an expanded secret is long enough")));
+        let config = NodeConfig {
             initial_cib: Some(cib.write()),
-            links: Some(Settings { config: totem.clone(), protection: None, interface_mtu, seed: [0; 32] }),
+            links: Some(Settings { config: totem.clone(), protection, interface_mtu, seed: [0; 32] }),
             ports,
             ..NodeConfig::of(totem, &self.name, self.epoch)
-        })
+        };
+        config.with_protection()
     }
 
     /// Adds the members to the other keys. Also returns the ports that differ from this node's.
@@ -203,6 +247,9 @@ impl NodeConfigBuilder {
                 return Err(ConfigError::DuplicateAddress(*address));
             }
         }
+        if let Some(Hidden(secret)) = self.secret.as_ref().filter(|it| it.0.len() < Secret::MIN_LEN) {
+            return Err(ConfigError::ShortSecret(secret.len()));
+        }
         if self.two_node && self.members.len() != 2 {
             return Err(ConfigError::NotTwoNodes(self.members.len()));
         }
@@ -223,6 +270,12 @@ impl NodeConfigBuilder {
         set("totem.token_coefficient", Value::U32(0));
         set("quorum.provider", Value::Str("corosync_votequorum".to_owned()));
         set("quorum.two_node", Value::U8(self.two_node.into()));
+        if let Some(Hidden(secret)) = &self.secret {
+            set("totem.crypto_model", Value::Str("metronome".to_owned()));
+            set("totem.key", Value::Str(Secret::expand(secret)));
+        } else if self.is_trusted {
+            set("totem.crypto_cipher", Value::Str("none".to_owned()));
+        }
         parsed
     }
 }
@@ -256,6 +309,28 @@ mod tests {
         assert_eq!((config.id, &*config.cluster_name, config.totem.quorum.two_node), (7, "shop", true));
         assert_eq!(config.totem.totem.timers.token, Duration::from_millis(700));
         assert_eq!((config.totem.links[0].port, config.ports[&(NodeId(2), 0)]), (7001, 7002));
+    }
+
+    #[test]
+    fn a_network_needs_a_secret_or_trust_and_debug_shows_no_key() {
+        let builder = NodeConfig::builder("a", Duration::ZERO).members([(1, "a", address("10.0.0.1:1"))]);
+        assert_eq!(builder.clone().build().unwrap_err(), ConfigError::NoSecret);
+        assert_eq!(builder.clone().secret("short").trusted_network().build().unwrap_err(), ConfigError::ShortSecret(5));
+        let is_protected = |config: NodeConfig| {
+            let grown = config.with_members(&[(1, "a".into(), address("10.0.0.2:1"))]);
+            grown.map(|config| config.links.unwrap().protection.is_some())
+        };
+        assert_eq!(
+            is_protected(
+                NodeConfig::builder("a", Duration::ZERO).members([(1, "a", address("127.0.0.1:1"))]).build().unwrap()
+            ),
+            Err(ConfigError::NoSecret)
+        );
+        assert_eq!(is_protected(builder.clone().trusted_network().build().unwrap()), Ok(false));
+        let builder = builder.secret([77; 16]).trusted_network();
+        assert_eq!(is_protected(builder.clone().build().unwrap()), Ok(true));
+        let shown = format!("{builder:?} {:?}", builder.clone().build());
+        assert!(!shown.contains("77, 77") && !shown.contains(&Secret::expand(&[77; 16])), "{shown}");
     }
 
     #[test]

@@ -31,7 +31,10 @@ mod tests {
     use crate::{Node, Stored};
 
     fn started(life: u32, sequence: &str, seconds: u64) -> NodeConfig {
-        let config = NodeConfig::builder("a", Duration::ZERO).members([(1, "a", ([10, 0, 0, 1], 5405))]).build();
+        let config = NodeConfig::builder("a", Duration::ZERO)
+            .members([(1, "a", ([10, 0, 0, 1], 5405))])
+            .trusted_network()
+            .build();
         let stored = Stored::read(|_| Some(sequence.into()), [("ringid", 0)].into_iter());
         let node = Node::new(NodeConfig { life, ..config.unwrap() }, stored, Duration::from_secs(seconds));
         node.unwrap().services.config().clone()

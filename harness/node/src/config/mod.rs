@@ -18,7 +18,7 @@ use totem_core::quorum;
 use totem_core::wire::NodeId;
 
 /// The configuration of a node, read and checked.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct NodeConfig {
     /// The node's id.
     pub id: u32,
@@ -66,6 +66,18 @@ pub struct NodeConfig {
     pub observed: bool,
 }
 
+/// A summary: the configuration can hold keys and passwords.
+impl std::fmt::Debug for NodeConfig {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("NodeConfig")
+            .field("id", &self.id)
+            .field("name", &self.name)
+            .field("cluster_name", &self.cluster_name)
+            .field("members", &self.names())
+            .finish_non_exhaustive()
+    }
+}
+
 /// What to do on a node that has another cluster's state directory.
 pub(crate) const REMEDY: &str =
     "move the state directory away and start the node again: it then takes the configuration from the other members";
@@ -77,6 +89,12 @@ pub enum NodeError {
     /// `corosync.conf` is wrong.
     #[error("corosync.conf: {0}")]
     Corosync(String),
+    /// Datagrams would be plain, although the configuration does not say so.
+    #[error(
+        "this node would neither encrypt nor authenticate its datagrams: use NodeConfig::builder with .secret(...), \
+         or choose plain datagrams with `crypto_cipher: none` in corosync.conf"
+    )]
+    Unprotected,
     /// The configuration for a new cluster cannot be used.
     #[error("initial_cib: {0}")]
     InitialCib(String),
@@ -156,6 +174,13 @@ impl NodeConfig {
             formats: wire::OLDEST..=wire::NEWEST,
             observed: false,
         }
+    }
+
+    /// Checks that datagrams are protected, stay on loopback, or are plain by choice.
+    pub(crate) fn check_protection(&self) -> Result<(), NodeError> {
+        let is_plain = self.links.as_ref().is_none_or(|links| links.protection.is_none());
+        let needs_key = self.totem.totem.is_protected() || self.totem.is_unencrypted_by_default();
+        if is_plain && needs_key { Err(NodeError::Unprotected) } else { Ok(()) }
     }
 
     /// Checks that the CIB can hold the names of all nodes.

@@ -23,7 +23,7 @@ impl Fixture {
     /// The node `n1` of so many, with a configuration in the crm language. It is in no ring.
     pub(crate) fn new(nodes: u8, configuration: &str) -> Fixture {
         let members = (1..=nodes).map(|id| (id.into(), format!("n{id}"), ([10, 0, 0, id], 5405)));
-        let config = NodeConfig::builder("n1", Duration::ZERO).members(members).build().unwrap();
+        let config = NodeConfig::builder("n1", Duration::ZERO).members(members).trusted_network().build().unwrap();
         let mut cib = crate::empty_cib();
         cib_core::crmsh::configure(&mut cib, configuration).unwrap();
         let files = replica::store::initial_files(&cib.write()).unwrap();

@@ -9,7 +9,7 @@ use crate::admin::{
 };
 use crate::config::builder::Listed;
 use crate::storage::MEMBERS_FILE;
-use crate::{Node, NodeConfig, NodeError, RequestError, Stored};
+use crate::{Node, NodeConfig, NodeError, Obstacle, RequestError, Stored};
 use bytes::Bytes;
 use policy_core::Cluster;
 use serde::{Deserialize, Serialize};
@@ -22,7 +22,6 @@ use totem_core::member::NodeList;
 use totem_core::ring::Guarantee;
 
 const PATH: &str = "/members";
-const NOT_BUILT: &str = "only a node from `NodeConfig::builder` can change its members";
 
 pub(super) enum MemberChange {
     Add(Listed),
@@ -164,15 +163,15 @@ fn failure(error: PushError) -> Outcome {
         cause => cause,
     };
     Outcome::Refused(RequestError::NotNow(match cause {
-        PushError::Unsupported(names) => format!("not joined yet: {}", names.join(", ")),
-        cause => cause.to_string().replace(" (or use --force)", ""),
+        PushError::Unsupported(mut names) if !names.is_empty() => Obstacle::NotJoined(names.remove(0)),
+        cause => Obstacle::MemberChange(cause.to_string().replace(" (or use --force)", "")),
     }))
 }
 
 /// The list after a change, if it is safe to make that now.
 fn new_list(now: Duration, node: &Node, change: MemberChange) -> Result<List, RequestError> {
-    let (services, refused) = (&node.services, RequestError::Refused);
-    let mut members = services.config().members().ok_or_else(|| refused(NOT_BUILT.to_owned()))?;
+    let services = &node.services;
+    let mut members = services.config().members().ok_or(RequestError::FixedMembers)?;
     if !services.is_quorate() {
         return Err(RequestError::NoQuorum);
     }
@@ -182,36 +181,34 @@ fn new_list(now: Duration, node: &Node, change: MemberChange) -> Result<List, Re
             members.retain(|member| *member != new);
             // It would keep its list, and could never meet the new member.
             if let Some((_, name, _)) = members.iter().find(|(id, ..)| !is_present(*id)) {
-                return Err(RequestError::NotNow(format!("{name} is absent: start or remove it first")));
+                return Err(Obstacle::Absent(name.clone()).into());
             }
             members.push(new.clone());
             new.1
         }
         MemberChange::Remove(name) => {
             members.retain(|(_, other, _)| !other.eq_ignore_ascii_case(&name));
-            services.check_down(now, &name).map_err(RequestError::NotNow)?;
+            services.check_down(now, &name)?;
             // It may have run before its entry was stored. The coordinator adds one, and fences it.
             let is_unseen = services.unseen().iter().any(|&id| services.name_of(id) == name);
             if !services.last_context().has_coordinator() || (is_unseen && !is_configured(node, &name)) {
-                return Err(RequestError::NotNow(format!(
-                    "the cluster is starting, and has yet to account for {name}"
-                )));
+                return Err(Obstacle::Starting(name).into());
             }
             let (cib, calendar) = (node.cib(), services.config().epoch + now);
             if cib.path(cib.root(), &["configuration", "resources"]).and_then(|all| cib.find_id(all, &name)).is_some() {
-                return Err(refused(format!("{name} is the name of a resource")));
+                return Err(RequestError::NotAMember(name));
             }
             if is_configured(node, &name) {
                 Cluster::reconfigured(cib, calendar, |cluster| cluster.remove(&name))
-                    .map_err(|error| RequestError::NotNow(error.to_string()))?;
+                    .map_err(|error| Obstacle::InUse(error.to_string()))?;
             }
             name
         }
     };
     if services.config().members().is_some_and(|old| old.len() == 1) && members.len() > 1 {
-        return Err(refused("a single member cannot grow: it would lose quorum until the new one runs".to_owned()));
+        return Err(RequestError::SingleMember);
     }
-    services.config().with_members(&members).map_err(|error| refused(error.to_string()))?;
+    services.config().with_members(&members)?;
     members.sort();
     Ok(List { members, changed })
 }
@@ -281,7 +278,7 @@ impl Host for Machine<'_> {
 
     fn validate(&self, conf: &Content) -> io::Result<Validated> {
         let (new, config) = (List::read(conf)?, self.node.services.config());
-        let own = config.members().ok_or_else(|| io::Error::other(NOT_BUILT))?;
+        let own = config.members().ok_or_else(|| io::Error::other(RequestError::FixedMembers))?;
         // Quorums are sure to overlap only if the lists differ by one member. Removals that this node has missed were
         // such steps: they have deleted the entries, too.
         let (old, others) = (new.others(&own), new.others(&new.members));

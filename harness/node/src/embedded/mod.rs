@@ -1,29 +1,39 @@
 //! A node with key-value storage and agents written in Rust, as one state machine.
 
+mod activity;
+#[cfg(unix)]
+mod files;
 mod members;
 mod requests;
 mod storage;
+mod survivors;
 
+#[cfg(unix)]
+pub use files::FileStorage;
 pub use requests::{Outcome, RequestId};
 pub use storage::MemoryStorage;
 
 use crate::inventory;
 use crate::storage::INVENTORY_FILE;
 use crate::supervisor::ExitReason;
-use crate::{Event, Node, NodeConfig, NodeError, Output, RemoteEvent, RemoteOutput, Reply, Request, RequestError};
+use crate::{
+    Event, Node, NodeConfig, NodeError, Output, RemoteEvent, RemoteOutput, Reply, Request, RequestError, Status,
+};
+use activity::Activity;
 use agents::executor::KillScope;
 use agents::native::Registry;
 use agents::standard::{Call, Exit, RunId};
 use bytes::Bytes;
+use cib_core::xml::Document;
 use members::{MemberChange, Members};
-use policy_core::{Cluster, ClusterError};
+use policy_core::{Cluster, ClusterError, Place};
 use requests::{Requests, Task};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::net::SocketAddr;
-use std::ops::Deref;
 use std::time::Duration;
-use storage::{StoredInventory, Values};
+use storage::Values;
+use survivors::Survivors;
 use totem_core::member;
 
 /// What the driver of an [`EmbeddedNode`] has to do or to know.
@@ -48,7 +58,7 @@ pub enum EmbeddedOutput {
         /// After a crash the key must have either this value or its previous one.
         value: Bytes,
     },
-    /// An event to log.
+    /// Something has happened, such as a start, a failure or a fencing.
     Event(Event),
     /// A request that had a number has ended.
     Reply {
@@ -97,18 +107,18 @@ pub enum EmbeddedOutput {
 /// Then wait for the next input, at most until [`poll_timeout`](Self::poll_timeout). `now` is monotonic time since any
 /// origin. Agents in the registry are called from within the methods that take `now`.
 ///
-/// [`change`](Self::change) changes the configuration, and [`cluster`](Self::cluster) tells what runs where. All
+/// [`change`](Self::change) changes the configuration, and [`running`](Self::running) tells what runs where. All
 /// requests to one node take effect in the order of their calls.
 ///
-/// It dereferences to [`Node`] for its status. The [front page](crate) has an example.
+/// The [front page](crate) has an example.
 pub struct EmbeddedNode {
     node: Node,
     agents: Registry,
     native_runs: BTreeSet<RunId>,
     /// Starts and promotions whose entries are not stored yet.
     unrecorded: BTreeMap<RunId, Call>,
-    /// The last id of [`EmbeddedNode::set_boot_id`], also in an earlier process.
-    boot: Option<String>,
+    survivors: Survivors,
+    activity: Activity,
     values: Values,
     requests: Requests,
     /// Those of [`EmbeddedNode::request`], which has no ids.
@@ -136,21 +146,22 @@ impl EmbeddedNode {
         let mut values = Values::default();
         stored.into_iter().try_for_each(|(key, value)| values.load(key.as_ref(), value.as_ref()))?;
         let stored = values.stored();
-        let StoredInventory { boot, resources } =
-            stored.file(INVENTORY_FILE).map_err(|_| NodeError::UnreadableValue(storage::RING.to_owned()))?;
-        let mut node = Node::assemble(members::restore(config, &stored)?, &stored, now)?;
-        node.services.inherit(resources, false);
+        let config = members::restore(config, &stored)?;
+        config.check_protection()?;
+        let mut node = Node::assemble(config, &stored, now)?;
+        let survivors = Survivors::restore(&stored, &mut node.services)?;
         node.confirm_writes();
         node.services.name_directory("storage");
         node.services.keep_write_results();
         let (members, ended) = (Members::new(&mut node), false);
-        let (native_runs, unrecorded, requests, unanswered, outputs) = Default::default();
+        let (native_runs, unrecorded, requests, unanswered, outputs, activity) = Default::default();
         let mut embedded = EmbeddedNode {
             node,
             agents,
             native_runs,
             unrecorded,
-            boot,
+            survivors,
+            activity,
             values,
             requests,
             unanswered,
@@ -163,18 +174,14 @@ impl EmbeddedNode {
         Ok(embedded)
     }
 
-    /// Names the present boot of the machine. Call this right after [`new`](Self::new) if a service can outlive the
-    /// node's process. Any text will do that changes with each boot and only then, such as the content of
-    /// `/proc/sys/kernel/random/boot_id`.
+    /// Names the present boot of the machine, right after [`new`](Self::new). Any text will do that changes with each
+    /// boot and only then, such as the content of `/proc/sys/kernel/random/boot_id`.
     ///
-    /// The node can then tell a restart from a reboot. After a restart, a service whose probe reports "not installed"
-    /// has to be stopped, or its machine fenced, before it starts elsewhere. Without an id it counts as stopped.
+    /// Without it, the node assumes that its services have outlived its last process, unless it was fenced. One whose
+    /// probe reports "not installed" then has to be stopped, or its machine fenced, before it starts elsewhere. The id
+    /// saves that after a reboot.
     pub fn set_boot_id(&mut self, now: Duration, id: &str) {
-        if self.boot.replace(id.to_owned()).is_some_and(|earlier| earlier == id) {
-            self.node.services.note_same_boot();
-        } else {
-            self.store_inventory();
-        }
+        self.survivors.set_boot_id(&mut self.node.services, id);
         self.input(now, |node| node.pump(now));
     }
 
@@ -232,9 +239,15 @@ impl EmbeddedNode {
         self.enqueue(now, Task::Change(Box::new(change)))
     }
 
+    /// Where a service, group or clone runs, in the order of the nodes' names. A copy counts from its
+    /// [`Event::Started`] to its [`Event::Stopped`], so also on a lost node until that is fenced. Without quorum, this
+    /// may be stale.
+    pub fn running(&self, resource: &str) -> &[Place] {
+        self.activity.running(resource)
+    }
+
     /// The configuration and the status as this node knows them; without quorum they may be stale. Its
-    /// [`plan`](Cluster::plan) tells [what runs where](policy_core::Plan::running), what will, and
-    /// [why](policy_core::Plan::why).
+    /// [`plan`](Cluster::plan) runs the scheduler, and tells what will run where and [why](policy_core::Plan::why).
     ///
     /// # Errors
     /// The stored configuration does not follow its schema.
@@ -263,8 +276,8 @@ impl EmbeddedNode {
     }
 
     /// Submits a request that [`change`](Self::change) cannot express, such as a cleanup or a line of `crm`.
-    /// [`EmbeddedOutput::Ended`] says how it has ended. One that stores nothing, such as fencing, ends as
-    /// [`Outcome::Stored`] when the node has begun it.
+    /// [`EmbeddedOutput::Ended`] says how it has ended. A fencing ends when it has succeeded or failed. Another
+    /// request that stores nothing, such as a cleanup, ends as [`Outcome::Stored`] when the node has begun it.
     pub fn submit(&mut self, now: Duration, request: Request) -> RequestId {
         self.enqueue(now, Task::Request(request))
     }
@@ -281,7 +294,7 @@ impl EmbeddedNode {
         let has_ended = |output: &_| matches!(output, EmbeddedOutput::Ended { request, .. } if *request == id);
         match self.outputs.iter().rposition(has_ended).and_then(|at| self.outputs.remove(at)) {
             Some(EmbeddedOutput::Ended { outcome: Outcome::Refused(error), .. }) => match error {
-                RequestError::NoQuorum | RequestError::Configuration(_) if has_reply => {}
+                RequestError::NoQuorum | RequestError::Cib(_) if has_reply => {}
                 error => return Err(error),
             },
             Some(_) => {}
@@ -312,6 +325,52 @@ impl EmbeddedNode {
     /// a name and a CIB in XML. The attribute `discarded-configuration` of this node names them until you delete it.
     pub fn discarded_configurations(&self) -> impl Iterator<Item = (&str, &str)> {
         self.values.discarded()
+    }
+
+    /// This node's name.
+    pub fn name(&self) -> &str {
+        self.node.name()
+    }
+
+    /// The ids and names of all members, present or not.
+    pub fn names(&self) -> &BTreeMap<u32, String> {
+        self.node.names()
+    }
+
+    /// The ids of the members in this node's partition, ascending.
+    pub fn group(&self) -> &[u32] {
+        self.node.group()
+    }
+
+    /// Whether this node has quorum, and the state of its ring and its controller.
+    pub fn status(&self) -> Status {
+        self.node.status()
+    }
+
+    /// The number of votes of which quorum needs a majority; 0 if the configuration has no quorum.
+    pub fn expected_votes(&self) -> u32 {
+        let own = self.node.member().status().votes.and_then(|votes| votes.info(totem_core::wire::NodeId(0)).ok());
+        own.map_or(0, |it| it.expected)
+    }
+
+    /// Whether this node is the coordinator, which plans for the cluster. That gives it no right to any service.
+    pub fn is_dc(&self) -> bool {
+        self.node.is_dc()
+    }
+
+    /// This node's copy of the configuration and the status, as a document.
+    pub fn cib(&self) -> &Document {
+        self.node.cib()
+    }
+
+    /// How often that copy has changed since the node started.
+    pub fn cib_changes(&self) -> u64 {
+        self.node.cib_changes()
+    }
+
+    /// The digest of that copy, to compare it with those of other members.
+    pub fn cib_digest(&self) -> String {
+        self.node.cib_digest()
     }
 
     fn enqueue(&mut self, now: Duration, task: Task) -> RequestId {
@@ -353,7 +412,21 @@ impl EmbeddedNode {
                 break;
             }
         }
+        if !self.ended {
+            let events = self.activity.follow_resources(&self.node.services.context(now));
+            self.outputs.extend(events.into_iter().map(EmbeddedOutput::Event));
+        }
         self.report_outcomes();
+    }
+
+    fn follow_members(&mut self, now: Duration) {
+        let events = self.activity.follow_members(&self.node.services.context(now));
+        // The answers arrive before the first probe, which has to know whether this machine was fenced.
+        if events.iter().any(|event| matches!(event, Event::Joined { node } if node != self.node.name())) {
+            self.node.services.exchange_fencing_histories(now);
+            self.node.pump(now);
+        }
+        self.outputs.extend(events.into_iter().map(EmbeddedOutput::Event));
     }
 
     fn report_outcomes(&mut self) {
@@ -382,6 +455,9 @@ impl EmbeddedNode {
 
     /// Returns whether the node had any outputs.
     fn route_outputs(&mut self, now: Duration) -> bool {
+        if !self.ended {
+            self.follow_members(now);
+        }
         let mut had_outputs = false;
         while let Some(output) = self.node.poll_output() {
             had_outputs = true;
@@ -389,6 +465,15 @@ impl EmbeddedNode {
                 _ if self.ended => {}
                 Output::Member(member::Output::Message { from, payload, .. }) => {
                     self.members.handle_message(now, &mut self.node, from.0, &payload);
+                }
+                Output::Event(event) => {
+                    let derived = Activity::derive(&event);
+                    self.outputs.extend([event].into_iter().chain(derived).map(EmbeddedOutput::Event));
+                }
+                Output::Reply { number, reply: Reply::Fenced { ok, reason } } => {
+                    if let Some(number) = self.requests.handle_fenced(number, ok, reason.as_deref()) {
+                        self.outputs.push_back(EmbeddedOutput::Reply { number, reply: Reply::Fenced { ok, reason } });
+                    }
                 }
                 Output::Run(call) if call.changes_resource() && inventory::role_given_by(&call.action).is_some() => {
                     self.unrecorded.insert(call.run, call);
@@ -407,18 +492,11 @@ impl EmbeddedNode {
                 output => self.outputs.extend(for_driver(output)),
             }
         }
-        if self.node.services.take_inventory_changes() {
-            self.store_inventory();
-        }
+        self.survivors.review(&mut self.node.services);
         if self.node.services.has_stored(INVENTORY_FILE) && !self.ended {
             std::mem::take(&mut self.unrecorded).into_values().for_each(|call| self.run(now, call));
         }
         had_outputs
-    }
-
-    fn store_inventory(&mut self) {
-        let resources = inventory::resources(self.node.services.inventory());
-        self.node.services.store_file(INVENTORY_FILE, &StoredInventory { boot: self.boot.clone(), resources });
     }
 
     fn run(&mut self, now: Duration, call: Call) {
@@ -444,14 +522,6 @@ fn for_driver(output: Output) -> Option<EmbeddedOutput> {
         Output::Member(_) => return None,
         Output::Persist(_) => unreachable!("writes are confirmed from the start, so they come from `poll_write`"),
     })
-}
-
-impl Deref for EmbeddedNode {
-    type Target = Node;
-
-    fn deref(&self) -> &Node {
-        &self.node
-    }
 }
 
 impl fmt::Debug for EmbeddedNode {

@@ -6,12 +6,12 @@
 
 use super::members::{MemberChange, Members};
 use crate::request::Writer;
-use crate::{Asker, Node, Request, RequestError};
+use crate::{Asker, Node, Obstacle, Request, RequestError};
 use cib_core::cib::Code;
 use cib_core::replica;
 use policy_core::Cluster;
 use policy_core::coordinator::controller::CibWrite;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 /// How many requests may wait for their turn.
@@ -30,7 +30,7 @@ pub struct RequestId(u64);
 #[non_exhaustive]
 pub enum Outcome {
     /// The change is in the storage of all present members, or of a member of every quorum, and survives their crash.
-    /// The cluster may still be working on it, such as starting a service.
+    /// The cluster may still be working on it, such as starting a service. A fencing has succeeded.
     Stored,
     /// Nothing was changed.
     Refused(RequestError),
@@ -109,7 +109,7 @@ impl Writes {
         self.is_outdated |= result == Err(Code::Enxio);
         self.error = self.error.take().or(result.err().map(|code| match code {
             Code::Ecomm | Code::NoQuorum => RequestError::NoQuorum,
-            code => RequestError::Configuration(code.text().to_owned()),
+            code => RequestError::Cib(code),
         }));
     }
 }
@@ -119,6 +119,8 @@ pub(super) struct Requests {
     last_id: u64,
     waiting: VecDeque<(RequestId, Task)>,
     writing: Vec<Writes>,
+    /// The fencings in progress, with their callers' numbers. Later requests do not wait for them.
+    fencings: BTreeMap<RequestId, u64>,
     /// The change of members that is in progress, and the member that it removes.
     pushing: Option<(RequestId, Option<String>)>,
     /// The last removal whose list was stored. It cannot end as refused any more.
@@ -137,7 +139,7 @@ impl Requests {
         if self.waiting.len() < MAX_WAITING {
             self.waiting.push_back((id, task));
         } else {
-            self.refuse(id, RequestError::Refused(format!("{MAX_WAITING} requests are waiting")));
+            self.refuse(id, Obstacle::TooManyRequests(MAX_WAITING).into());
         }
         id
     }
@@ -180,10 +182,19 @@ impl Requests {
             Purpose::Request(id) => Some(id),
             Purpose::Barrier => None,
         });
+        let started = started.chain(std::mem::take(&mut self.fencings).into_keys());
         self.ended.extend(started.chain(self.pushing.take().map(|(id, _)| id)).map(|id| (id, Outcome::Unknown)));
         while let Some((id, _)) = self.waiting.pop_front() {
-            self.refuse(id, RequestError::Refused("the node has ended".to_owned()));
+            self.refuse(id, RequestError::Ended);
         }
+    }
+
+    /// The fencing with this number has ended. Returns the caller's number for it, if there is one.
+    pub(super) fn handle_fenced(&mut self, number: u64, ok: bool, reason: Option<&str>) -> Option<u64> {
+        let (id, number) = self.fencings.remove_entry(&RequestId(number))?;
+        let failure = || RequestError::FencingFailed(reason.unwrap_or("no reason is known").to_owned());
+        self.end(id, if ok { Outcome::Stored } else { Outcome::Refused(failure()) });
+        (number != 0).then_some(number)
     }
 
     pub(super) fn poll_outcome(&mut self) -> Option<(RequestId, Outcome)> {
@@ -201,13 +212,24 @@ impl Requests {
                 self.needs_barrier |= matches!(request, Request::Attribute { permanent: false, .. });
                 let is_computed = matches!(request, Request::Configure(_) | Request::Crm(_));
                 let repeatable = is_computed.then(|| Task::Request(request.clone()));
-                let take = |node: &mut Node| node.services.take_request(now, Asker::default(), request);
-                Writes { repeatable, ..write(now, node, Purpose::Request(id), take) }
+                let mut fencing = None;
+                let writes = write(now, node, Purpose::Request(id), |node| {
+                    node.services.with_session(now, &Asker::default(), |session| {
+                        session.accept(request)?;
+                        fencing = session.renumber_fencing(id.0);
+                        Ok(())
+                    })
+                });
+                if let Some(number) = fencing {
+                    self.fencings.insert(id, number);
+                    return;
+                }
+                Writes { repeatable, ..writes }
             }
             Task::Change(mut change) => {
                 let mut refusal = None;
                 let writes = write(now, node, Purpose::Request(id), |node| match reconfigure(now, node, &mut change) {
-                    Err(error @ RequestError::Configuration(_)) => {
+                    Err(error @ RequestError::Cluster(_)) => {
                         refusal = Some(error);
                         _ = node.services.with_session(now, &Asker::default(), |session| {
                             session.confirm_unchanged();
@@ -282,7 +304,7 @@ impl Requests {
         if attempts < MAX_ATTEMPTS {
             self.waiting.push_front((id, task));
         } else {
-            self.refuse(id, RequestError::NotNow(format!("other changes have come first {attempts} times")));
+            self.refuse(id, Obstacle::OtherChanges(attempts).into());
         }
     }
 
@@ -341,8 +363,7 @@ fn confirm_configuration(now: Duration, node: &mut Node) {
 fn reconfigure(now: Duration, node: &mut Node, change: impl FnOnce(Cluster) -> Cluster) -> Result<(), RequestError> {
     // Until then, the local copy can lack what the change refers to.
     let has_joined = node.services.is_quorate() && super::members::is_configured(node, &node.services.config().name);
-    let changed = Cluster::reconfigured(node.cib(), node.services.config().epoch + now, change).map_err(|error| {
-        if has_joined { RequestError::Configuration(error.to_string()) } else { RequestError::NoQuorum }
-    })?;
+    let changed = Cluster::reconfigured(node.cib(), node.services.config().epoch + now, change)
+        .map_err(|error| if has_joined { RequestError::Cluster(error) } else { RequestError::NoQuorum })?;
     node.services.with_session(now, &Asker::default(), |session| session.change_configuration(&changed))
 }

@@ -3,7 +3,6 @@
 //! Files that must change together share a value, so each write of a node replaces exactly one value. In format 1, a
 //! value is the byte 1, the XXH3-128 of the rest (little endian), and a map from file names to texts in `postcard`.
 
-use crate::inventory::Resource;
 use crate::{NodeError, Persist, Stored, storage};
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -17,14 +16,6 @@ const CIB: &str = "cib";
 pub(super) const RING: &str = "ring";
 
 type Files = BTreeMap<String, String>;
-
-/// The content of [`storage::INVENTORY_FILE`].
-#[derive(Default, serde::Serialize, serde::Deserialize)]
-pub(super) struct StoredInventory {
-    /// The boot of the machine in which it was written, if the driver names that.
-    pub(super) boot: Option<String>,
-    pub(super) resources: BTreeMap<String, Resource>,
-}
 
 /// Storage for an [`EmbeddedNode`](super::EmbeddedNode) in memory, for tests. Clones share their content.
 ///

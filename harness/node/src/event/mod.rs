@@ -4,8 +4,8 @@ pub(crate) mod released;
 pub mod timeline;
 pub(crate) mod typed;
 
+use agents::ExitStatus;
 use std::fmt;
-
 use totem_core::ring::ConfigurationChange;
 use totem_core::wire::RingId;
 
@@ -41,9 +41,78 @@ pub enum Order {
     Changed(ConfigurationChange),
 }
 
-/// A log event of a node.
+/// An event of a node.
+///
+/// Those from `Started` to `Quorum` are for programs, and the others for logs. Those before `Quorum` come only from an
+/// [`EmbeddedNode`](crate::EmbeddedNode), which reports them for the whole cluster. When it joins, it reports the
+/// state that it finds.
 #[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
 pub enum Event {
+    /// A resource was started, or was found running.
+    Started {
+        /// The service or fence device. The copies of a unique clone are called `NAME:NUMBER`.
+        resource: String,
+        /// The node.
+        node: String,
+    },
+    /// A resource was stopped, was found dead, or has ended with its fenced node.
+    Stopped {
+        /// The service or fence device. The copies of a unique clone are called `NAME:NUMBER`.
+        resource: String,
+        /// The node.
+        node: String,
+    },
+    /// A copy has become a primary.
+    Promoted {
+        /// The service or fence device. The copies of a unique clone are called `NAME:NUMBER`.
+        resource: String,
+        /// The node.
+        node: String,
+    },
+    /// A copy is no longer a primary. This also precedes `Stopped` for a primary.
+    Demoted {
+        /// The service or fence device. The copies of a unique clone are called `NAME:NUMBER`.
+        resource: String,
+        /// The node.
+        node: String,
+    },
+    /// An action has failed.
+    #[non_exhaustive]
+    Failed {
+        /// The service or fence device.
+        resource: String,
+        /// The node.
+        node: String,
+        /// The action, such as `start` or `monitor`.
+        action: String,
+        /// The agent's answer; `None` if it has given none, as after a timeout.
+        status: Option<ExitStatus>,
+        /// The agent's explanation, or else the name of the result.
+        reason: String,
+    },
+    /// A node was fenced, so its resources can start elsewhere.
+    Fenced {
+        /// The node.
+        node: String,
+    },
+    /// An attempt to fence a node has failed. Its resources wait.
+    FencingFailed {
+        /// The node.
+        node: String,
+    },
+    /// A member has joined this node's partition. This node is the first.
+    Joined {
+        /// The member.
+        node: String,
+    },
+    /// A member has left it, cleanly or not.
+    Left {
+        /// The member.
+        node: String,
+    },
+    /// Quorum was gained or lost.
+    Quorum(bool),
     /// A ring was formed.
     Ring {
         /// Representative and sequence.
@@ -51,8 +120,6 @@ pub enum Event {
         /// Names of the members.
         members: Vec<String>,
     },
-    /// Quorum was gained or lost.
-    Quorum(bool),
     /// An event of the controller.
     Controller(policy_core::coordinator::controller::Event),
     /// A node attribute has a new value.
@@ -107,6 +174,17 @@ pub enum Event {
 impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Event::Started { resource, node } => write!(f, "{resource} has started on {node}"),
+            Event::Stopped { resource, node } => write!(f, "{resource} has stopped on {node}"),
+            Event::Promoted { resource, node } => write!(f, "{resource} is promoted on {node}"),
+            Event::Demoted { resource, node } => write!(f, "{resource} is no longer promoted on {node}"),
+            Event::Failed { resource, node, action, reason, .. } => {
+                write!(f, "{action} of {resource} has failed on {node}: {reason}")
+            }
+            Event::Fenced { node } => write!(f, "{node} was fenced"),
+            Event::FencingFailed { node } => write!(f, "{node} could not be fenced"),
+            Event::Joined { node } => write!(f, "{node} has joined"),
+            Event::Left { node } => write!(f, "{node} has left"),
             Event::Ring { id, members } => {
                 write!(f, "A new membership ({id}) was formed. Members: {}", members.join(" "))
             }

@@ -5,7 +5,7 @@ use super::timeline::ATTENTION;
 use agents::executor::ToleratedTimeout;
 use std::fmt;
 
-/// An event of a node. It extends the exhaustive [`Event`], in which all later variants are warnings.
+/// An event of a node. It extends [`Event`], in which all later variants are warnings.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub enum NodeEvent {

@@ -4,7 +4,7 @@ use crate::cib::fencing::check_parameter;
 use crate::context::Context;
 use crate::fencing::Fencing;
 use crate::request::Permissions;
-use crate::{Asker, RequestError};
+use crate::{Asker, FenceAction, RequestError};
 use agents::fencer::{self, FenceResult, Fencer, Found, Level, LevelTarget, Source};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -139,10 +139,7 @@ impl Fencing {
             FencingQuestion::Fence(mut order) => {
                 order.target = cx.canonical_name(&order.target);
                 permissions.permit_fencing(Some(&order.target))?;
-                if !matches!(order.action.as_str(), "off" | "reboot" | "on") {
-                    let text = format!("'{}' is not a fencing action. Use off, reboot or on", order.action);
-                    return Err(RequestError::Command(text));
-                }
+                FenceAction::from(order.action.as_str()).name()?;
                 let request = fencer::Request {
                     delay_s: order.delay_s,
                     tolerance_s: order.tolerance_s,
@@ -181,14 +178,14 @@ impl Fencing {
             _ if !caller.is_privileged() => return Err(RequestError::Denied),
             FencingQuestion::Register { device, agent, parameters } => {
                 if let Some(error) = parameters.iter().find_map(|(name, value)| check_parameter(name, value).err()) {
-                    return Err(RequestError::Refused(error));
+                    return Err(RequestError::FenceDevice(error));
                 }
                 fencer.register_device(cx.now, &device, &agent, parameters, Source::Api);
             }
             FencingQuestion::Deregister { device } => fencer.remove_device(cx.now, &device, Source::Api),
             FencingQuestion::RegisterLevel { target, index, devices } => {
                 let level = Level { index, target: level_target(&target), devices };
-                fencer.register_level(level).map_err(|error| RequestError::Command(error.to_string()))?;
+                fencer.register_level(level).map_err(|error| RequestError::FenceDevice(error.to_string()))?;
             }
             FencingQuestion::DeregisterLevel { target, index } => {
                 fencer.remove_level(&level_target(&target), index);

@@ -169,6 +169,16 @@ impl Recorder {
             Event::Warning(_) => entry(Kind::Engine, Severity::Detail, text),
             Event::CibLoaded(_) | Event::Synchronized { .. } => entry(Kind::Configuration, Severity::Detail, text),
             Event::Alert { .. } | Event::Acknowledged { .. } | Event::Group { .. } | Event::Order(_) => return None,
+            // They are derived from events of the controller and the ring, which have their entries.
+            Event::Started { .. }
+            | Event::Stopped { .. }
+            | Event::Promoted { .. }
+            | Event::Demoted { .. }
+            | Event::Failed { .. }
+            | Event::Fenced { .. }
+            | Event::FencingFailed { .. }
+            | Event::Joined { .. }
+            | Event::Left { .. } => return None,
         })
     }
 

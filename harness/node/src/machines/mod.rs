@@ -149,10 +149,11 @@ impl Machines {
         self.is_incomplete = !complete;
     }
 
-    /// The machine has not booted since the inherited entries were made.
-    pub(crate) fn note_same_boot(&mut self) {
-        let inherited: Vec<String> = self.inherited().map(str::to_owned).collect();
-        inherited.iter().for_each(|name| self.own.inventory.note_run(name));
+    /// Whether the inherited resources can still run: not if the machine has booted since their entries were made.
+    pub(crate) fn note_survival(&mut self, has_run: bool) {
+        let mut inherited = self.own.inventory.entries().clone();
+        inherited.retain(|_, it| matches!(it.state, State::Inherited | State::Incoming) && it.has_run != has_run);
+        inherited.into_iter().for_each(|(name, entry)| self.own.inventory.insert(&name, Entry { has_run, ..entry }));
     }
 
     /// An agent is about to run on this machine.
@@ -190,10 +191,10 @@ impl Machines {
         self.migrations.disconnect(remote);
     }
 
-    /// Takes over the entries of an earlier process. Unless they are `of_this_boot`, a reboot may have ended them.
-    pub(crate) fn inherit(&mut self, resources: impl IntoIterator<Item = (String, Resource)>, of_this_boot: bool) {
+    /// Takes over the entries of an earlier process.
+    pub(crate) fn inherit(&mut self, resources: impl IntoIterator<Item = (String, Resource)>) {
         for (name, resource) in resources {
-            let entry = Entry { has_run: of_this_boot, ..resource.inherited() };
+            let entry = resource.inherited();
             self.tell_controller(ForController::Inherit(entry.definition.primitive(&name)));
             self.add_entry(None, &name, entry);
         }
@@ -309,7 +310,7 @@ mod tests {
         let (node, mut machines) = (Fixture::new(1, ""), Machines::default());
         let (agent, port) = (AgentName::ocf("heartbeat", "Dummy"), ("port".to_owned(), "80".to_owned()));
         let web = Resource { agent, parameters: [port.clone()].into(), promoted: false, incoming: false };
-        machines.inherit([("web".to_owned(), web)], true);
+        machines.inherit([("web".to_owned(), web)]);
         std::assert_matches!(machines.outbox.take()[..], [Output::Controller(_), Output::Claim { .. }]);
         assert!(!machines.is_idle());
 

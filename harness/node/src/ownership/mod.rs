@@ -18,12 +18,13 @@ use crate::cib::configured_members;
 use crate::context::Context;
 use crate::outbox::Outbox;
 use crate::wire::ownership::Message;
+use crate::{Obstacle, RequestError};
 use harness_ownership::{Name, Record, Role};
-use policy_core::Options;
 use policy_core::coordinator::attributes;
 use policy_core::coordinator::controller::{self, NodeId};
 use policy_core::scheduler::graph::Primitive;
 use policy_core::scheduler::model::Model;
+use policy_core::{ClusterError, Options};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 use std::time::Duration;
@@ -259,23 +260,28 @@ impl Ownership {
     }
 
     /// Fails unless a member is known to run nothing. Once it is removed, nobody would fence it.
-    pub(crate) fn check_down(&self, cx: &Context<'_>, name: &str) -> Result<(), String> {
+    pub(crate) fn check_down(&self, cx: &Context<'_>, name: &str) -> Result<(), RequestError> {
         let Some(id) = cx.config.whole_cluster().into_iter().find(|&id| cx.name_of(id) == name) else {
             return Ok(());
         };
         if cx.members().contains(&id) {
-            return Err(format!("{name} is running: shut it down first"));
+            return Err(Obstacle::Running(name.to_owned()).into());
         }
         let options = Options::at(cx.calendar().as_secs().cast_signed());
-        let m = Model::read(cx.cib(), &options).map_err(|error| error.to_string())?;
+        let m = Model::read(cx.cib(), &options).map_err(ClusterError::from)?;
         let state = m.node(name).map(|node| &m[node]);
         // After a restart of the cluster, the record knows nothing, and a member that has not been seen is unclean.
         let is_accounted_for = self.is_settled() && self.is_accounted_for(id);
         let awaits_fencing = state.is_some_and(|it| it.unclean()) || !is_accounted_for;
         if state.is_some_and(|it| it.online()) || (awaits_fencing && m.options.fencing_enabled) {
-            return Err(format!("services may still run on {name}: wait until it has been shut down or fenced"));
+            return Err(Obstacle::NotFenced(name.to_owned()).into());
         }
         Ok(())
+    }
+
+    /// Whether the cluster has another member, a remote host or a guest.
+    pub(crate) fn has_other_machines(&mut self, cx: &Context<'_>) -> bool {
+        cx.config.whole_cluster().len() != 1 || !self.limits(cx).remotes.is_empty()
     }
 }
 

@@ -1,9 +1,10 @@
 //! What `crm resource cleanup` and `refresh` make the cluster forget [SH-12.2].
 
 use crate::RequestError;
+use crate::cib::last_failure;
 use cib_core::xml::{Document, XmlNode};
 use policy_core::scheduler::model::{Model, base_name};
-use policy_core::{Options, prepare};
+use policy_core::{ClusterError, Options, prepare};
 use std::collections::BTreeSet;
 
 /// The requests that make up a cleanup or a refresh.
@@ -42,7 +43,7 @@ impl Cleanup {
                 }
                 counted.insert(id.to_owned());
                 // The history of an absent node, and so its shutdown lock, is forgotten only if the node is named.
-                if (is_present || node.is_some()) && (refresh || has_failure(cib, history)) {
+                if (is_present || node.is_some()) && (refresh || last_failure(cib, history).is_some()) {
                     histories.push((Some(id.to_owned()), Some(place.to_owned())));
                 }
             }
@@ -63,20 +64,10 @@ fn spelling<'d>(cib: &'d Document, name: &str) -> Result<&'d str, RequestError> 
 
 /// The primitives of a resource, also the implicit ones of a bundle, without the numbers of instances.
 fn names_in(cib: &Document, id: &str, alone: bool) -> Result<BTreeSet<String>, RequestError> {
-    let refused = |error: &dyn ToString| RequestError::Refused(error.to_string());
-    let prepared = prepare(cib.clone()).map_err(|error| refused(&error))?;
-    let model = Model::read(&prepared, &Options::default()).map_err(|error| refused(&error))?;
+    let prepared = prepare(cib.clone()).map_err(ClusterError::from)?;
+    let model = Model::read(&prepared, &Options::default()).map_err(ClusterError::from)?;
     let found = model.resource(id).or_else(|| model.resource(format!("{id}:0").as_str()));
-    let found = found.ok_or_else(|| refused(&format!("Resource '{id}' not found")))?;
+    let found = found.ok_or_else(|| RequestError::Resource(id.to_owned()))?;
     let leaves = model.leaves(if alone { found } else { model.top(found) });
     Ok(leaves.into_iter().map(|leaf| base_name(model.id(leaf)).to_owned()).collect())
-}
-
-/// Whether an operation has failed. A probe that found the resource in an unexpected role is recorded like a failure.
-fn has_failure(cib: &Document, history: XmlNode) -> bool {
-    cib.children(history).any(|entry| {
-        let text = |name| cib.attr(entry, name).unwrap_or_default();
-        let is_probe = text("operation") == "monitor" && text("interval") == "0" && text("op-status") == "0";
-        text("id").ends_with("_last_failure_0") && !(is_probe && matches!(text("rc-code"), "0" | "7" | "8"))
-    })
 }

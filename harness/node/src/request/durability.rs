@@ -1,8 +1,8 @@
 //! Decides whether enough disks hold a client's change for it to be acknowledged ([CB-14.15]).
 
-use super::RequestError;
 use crate::context::Context;
 use crate::storage::disk_health::unable_members;
+use crate::{Obstacle, RequestError};
 use cib_core::cib::{CallOptions, Operation, Request};
 use cib_core::replica::{MemberId, RequestId};
 use cib_core::xml::Document;
@@ -116,11 +116,7 @@ impl Durability {
             return Ok(Some(need));
         }
         let nodes = names(cx, absent(cx)).unwrap_or_else(|| "other nodes".to_owned());
-        Err(RequestError::NotNow(format!(
-            "{setting} cannot be made stricter now, because {nodes} could start without this change and run services \
-             by the old configuration. Start all nodes first. Remove a node that is gone for good: \
-             `metronome setup --remove NODE`"
-        )))
+        Err(Obstacle::StricterSetting { setting: setting.to_string(), nodes }.into())
     }
 
     /// Follows a request, unless it is followed already.

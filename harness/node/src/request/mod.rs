@@ -17,9 +17,10 @@ pub(crate) use permissions::Permissions;
 pub(crate) use session::{Command, Session};
 pub(crate) use writes::{OWN_CLIENT, Output, Requests, Writer};
 
+use crate::RequestError;
 use crate::context::Context;
 use cib_core::cib::{Cib, Code, Holder, Request as CibRequest};
-use cib_core::xml::{Document, TextError};
+use cib_core::xml::Document;
 use policy_core::coordinator::attributes::{self, Update};
 use policy_core::coordinator::controller::{CibWrite, NodeId};
 
@@ -78,8 +79,8 @@ pub enum Request {
         number: u64,
         /// The target.
         target: String,
-        /// `off`, `reboot` or `on`.
-        action: String,
+        /// What to do to it.
+        action: FenceAction,
     },
     /// An administrator has checked that a node is down, because fencing cannot ([CT-9.13]). Answered like
     /// [`Request::Fence`].
@@ -124,6 +125,40 @@ pub enum Request {
     },
 }
 
+/// What a fence device does to its target.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum FenceAction {
+    /// Powers it off.
+    Off,
+    /// Powers it off and on again.
+    Reboot,
+    /// Powers it on, or unfences it.
+    On,
+    /// A text that names none of these. A request with it is refused.
+    Unknown(String),
+}
+
+impl FenceAction {
+    /// The name by which fence agents know it.
+    pub(crate) fn name(&self) -> Result<&'static str, RequestError> {
+        match self {
+            FenceAction::Off => Ok("off"),
+            FenceAction::Reboot => Ok("reboot"),
+            FenceAction::On => Ok("on"),
+            FenceAction::Unknown(text) => Err(RequestError::FenceAction(text.clone())),
+        }
+    }
+}
+
+impl From<&str> for FenceAction {
+    fn from(text: &str) -> FenceAction {
+        let named =
+            [FenceAction::Off, FenceAction::Reboot, FenceAction::On].into_iter().find(|it| it.name() == Ok(text));
+        named.unwrap_or_else(|| FenceAction::Unknown(text.to_owned()))
+    }
+}
+
 impl Request {
     /// The name of the node that it is about.
     fn node_mut(&mut self) -> Option<&mut String> {
@@ -164,45 +199,6 @@ const TOKEN: &str = "tool:";
 /// The caller's number, if a tool asked for this fencing.
 pub(crate) fn number_of(token: &str) -> Option<u64> {
     token.strip_prefix(TOKEN)?.parse().ok()
-}
-
-/// Why a request was refused at once.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
-pub enum RequestError {
-    /// The configuration text is wrong.
-    #[error("configuration: {0}")]
-    Configuration(String),
-    /// The command is not known.
-    #[error("unknown command: {0}")]
-    Command(String),
-    /// The command failed with this message.
-    #[error("{0}")]
-    Refused(String),
-    /// There is no node of that name.
-    #[error("no node '{0}'")]
-    Node(String),
-    /// The node's controller has ended, but it is still a member of the ring.
-    #[error("Node is offline according to Pacemaker, but online according to corosync. First shut down node '{0}'")]
-    StillMember(String),
-    /// The caller has no right to do that.
-    #[error("Permission denied")]
-    Denied,
-    /// Only root and the cluster's own user may do that ([CT-6.8]).
-    #[error("Unprivileged user cannot fail resources")]
-    CannotFail,
-    /// The attribute manager refused it.
-    #[error(transparent)]
-    Attribute(#[from] attributes::AttributeError),
-    /// A name or value that the configuration cannot hold.
-    #[error(transparent)]
-    Text(#[from] TextError),
-    /// The node has no quorum, or has not joined its cluster yet. Try again later, or on another node.
-    #[error("this node has no quorum")]
-    NoQuorum,
-    /// The state of the cluster does not allow it now, for this reason. Try again later.
-    #[error("{0}")]
-    NotNow(String),
 }
 
 /// The CIB after a request, if that succeeds and changes the configuration of this node's copy.

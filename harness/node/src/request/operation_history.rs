@@ -23,7 +23,7 @@ impl Session<'_> {
             Some(host) => (host, Some(node.to_owned())),
             None => (node_id(&self.cx, node)?, None),
         };
-        let unknown = || RequestError::Command(format!("no resource '{resource}'"));
+        let unknown = || RequestError::Resource(resource.to_owned());
         let agent = Some(agent_in(self.cx.cib(), resource).ok_or_else(unknown)?);
         let message = controller::Message::FailResource { resource: resource.to_owned(), remote, agent };
         self.commands.push(Command::Send(to, message));

@@ -81,7 +81,7 @@ impl<'a> Permissions<'a> {
             // These are found after the rights have been checked ([CB-6.2]).
             Ok(()) | Err(Code::SchemaValidation | Code::OldData) => Ok(()),
             Err(Code::Eacces) => Err(RequestError::Denied),
-            Err(code) => Err(RequestError::Refused(code.text().to_owned())),
+            Err(code) => Err(RequestError::Cib(code)),
         }
     }
 

@@ -1,12 +1,12 @@
 //! Turns one request into commands, with the rights of its caller.
 
 use super::agent_writes::PROMOTED_AGENT;
-use super::{Request, TOKEN, node_id};
+use super::{FenceAction, Request, TOKEN, node_id, number_of};
 use crate::cib::{configured_members, node_attribute};
 use crate::context::Context;
 use crate::ownership::Ownership;
 use crate::request::{OWN_CLIENT, Permissions, Requests, Writer};
-use crate::{Asker, Cleanup, Event, NodeEvent, Reply, RequestError};
+use crate::{Asker, Cleanup, Event, NodeEvent, Obstacle, Reply, RequestError};
 use agents::fencer;
 use cib_core::cib::{Operation, Request as CibRequest, pairs, settings};
 use cib_core::crmsh::{Circumstances, Line, command};
@@ -92,7 +92,7 @@ impl<'a> Session<'a> {
                 let other = settings::other_name("cluster_property_set", &name).map(|other| property(other, None));
                 self.write_for_client(0, [property(&name, value.as_deref())].into_iter().chain(other).collect())
             }
-            Request::Fence { number, target, action } => self.fence(number, &target, &action, false),
+            Request::Fence { number, target, action } => self.fence(number, &target, action.name()?, false),
             Request::ConfirmDown { number, target } => self.fence(number, &target, "off", true),
             Request::CleanUp { resource, node } => self.clean_up(resource, node),
             Request::ClearFailures { resource, operation, node } => {
@@ -173,9 +173,15 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
+    /// If the request has asked for a fencing, its reply gets this number. Returns the caller's number then.
+    pub(crate) fn renumber_fencing(&mut self, number: u64) -> Option<u64> {
+        let Command::Fence(request) = self.commands.last_mut()? else { return None };
+        Some(number_of(&std::mem::replace(&mut request.token, format!("{TOKEN}{number}"))).unwrap_or(0))
+    }
+
     fn configure(&mut self, text: &str) -> Result<(), RequestError> {
         let mut doc = self.cx.cib().clone();
-        cib_core::crmsh::configure(&mut doc, text).map_err(|e| RequestError::Configuration(e.to_string()))?;
+        cib_core::crmsh::configure(&mut doc, text)?;
         self.change_configuration(&doc)
     }
 
@@ -191,9 +197,7 @@ impl<'a> Session<'a> {
         if self.takes_results {
             let kept = BTreeSet::from_iter(configured_members(doc));
             let mut deleted = configured_members(self.cx.cib()).filter(|member| !kept.contains(member));
-            deleted
-                .try_for_each(|(_, name)| self.ownership.check_down(&self.cx, name))
-                .map_err(RequestError::NotNow)?;
+            deleted.try_for_each(|(_, name)| self.ownership.check_down(&self.cx, name))?;
         }
         for (node, name) in settings::lapsed(self.cx.cib(), doc) {
             self.end_transient(&node, name)?;
@@ -241,7 +245,7 @@ impl<'a> Session<'a> {
         let remote = self.remote_node(node);
         let id = match node_id(&self.cx, node) {
             Ok(id) if self.takes_results && self.is_about_to_join(id) => {
-                return Err(RequestError::NotNow(format!("{node} has not joined yet")));
+                return Err(Obstacle::NotJoined(node.to_owned()).into());
             }
             Ok(id) => id.to_string(),
             Err(_) if remote => node.to_owned(),
@@ -311,12 +315,11 @@ impl<'a> Session<'a> {
 
     /// Commands of the crm shell that act on a running cluster.
     fn crm(&mut self, line: &str) -> Result<(), RequestError> {
-        let tokens = Line::typed(line).tokens().map_err(|error| RequestError::Refused(error.to_string()))?;
+        let tokens = Line::typed(line).tokens().map_err(|error| RequestError::Syntax(Box::new(error)))?;
         let words: Vec<&str> = tokens.iter().map(|token| token.text.as_str()).collect();
         match words.as_slice() {
             ["node", "fence", node] => {
-                let (target, action) = ((*node).to_owned(), "reboot".to_owned());
-                self.accept(Request::Fence { number: 0, target, action })
+                self.accept(Request::Fence { number: 0, target: (*node).to_owned(), action: FenceAction::Reboot })
             }
             ["node", "clearstate", node] => self.clear_state(node),
             ["site", "ticket", word @ ("grant" | "revoke" | "standby" | "activate"), id] => {
@@ -344,8 +347,7 @@ impl<'a> Session<'a> {
         let outcome =
             command(&mut doc, words, &mut circumstances).ok_or_else(|| RequestError::Command(line.to_owned()))?;
         if !outcome.done {
-            let said: Vec<String> = outcome.said.iter().map(ToString::to_string).collect();
-            return Err(RequestError::Refused(said.join("\n")));
+            return Err(RequestError::CommandFailed(outcome.said));
         }
         if !outcome.changed {
             self.confirm_unchanged();

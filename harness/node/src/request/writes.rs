@@ -190,6 +190,8 @@ impl Requests {
                 return self.outbox.push(Output::Reply(number, Reply::Cib { result, output }));
             }
             (Some(Writer::Restoration(_)), Err(Code::OldData)) | (_, Ok(()) | Err(Code::CibSave)) => {}
+            // The node is in no group, as at its start. Its components write their state again when it has joined one.
+            (Some(Writer::Controller(_) | Writer::Attributes(_)), Err(Code::Ecomm)) => {}
             (_, Err(code)) => self.outbox.warn(format!("CIB write refused: {}", code.text())),
         }
         if let Some(writer) = writer {

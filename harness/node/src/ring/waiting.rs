@@ -120,7 +120,8 @@ mod tests {
         fn start(&mut self, at: usize, is_held: bool) {
             let members = (0..self.nodes.len()).map(|at| (at as u16 + 1, format!("n{at}"), address(at)));
             let config = NodeConfig::builder(format!("n{at}"), Duration::from_secs(1_800_000_000)).members(members);
-            let mut config = config.initial_configuration("property stonith-enabled=false").build().unwrap();
+            let mut config =
+                config.initial_configuration("property stonith-enabled=false").trusted_network().build().unwrap();
             self.quorum.into_iter().for_each(|change| change(&mut config));
             let start = if is_held { Node::held } else { Node::new };
             self.nodes[at] = Some(start(config, Stored::default(), self.now).unwrap());

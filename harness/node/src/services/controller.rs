@@ -105,6 +105,7 @@ impl Services {
                 self.emit(Event::Acknowledged { number: ticket, ok: in_time });
             }
             attributes::Output::Changed { name, node, old, new } => {
+                self.scores.note_attribute(&name, new.as_deref());
                 self.emit(Event::Attribute { name, node, old, new })
             }
         }

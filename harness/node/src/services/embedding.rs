@@ -3,7 +3,8 @@
 use super::Services;
 use crate::inventory::Inventory;
 use crate::request::Requests;
-use crate::{EventOr, NodeConfig, Output};
+use crate::{EventOr, NodeConfig, Output, RequestError};
+use agents::fencer::{OperationId, OperationState};
 use cib_core::cib::Code;
 use policy_core::coordinator::controller::NodeId;
 use std::collections::{BTreeMap, VecDeque};
@@ -62,13 +63,28 @@ impl Services {
         std::iter::from_fn(|| self.machines.poll_change()).count() > 0
     }
 
-    /// The machine has not booted since the inherited entries were made.
-    pub(crate) fn note_same_boot(&mut self) {
-        self.machines.note_same_boot();
+    /// Whether the inherited resources can still run.
+    pub(crate) fn note_survival(&mut self, has_run: bool) {
+        self.machines.note_survival(has_run);
+    }
+
+    pub(crate) fn has_other_machines(&mut self) -> bool {
+        self.ownership.has_other_machines(&context!(self, self.last_pass))
+    }
+
+    /// The successful fencings of this node in the history.
+    pub(crate) fn own_fencings(&self) -> impl Iterator<Item = &OperationId> {
+        let done = self.fencer.history().into_iter().filter(|it| it.state == OperationState::Done && it.action != "on");
+        done.filter(|it| it.target.eq_ignore_ascii_case(self.name())).map(|it| &it.id)
+    }
+
+    /// Has the fencers exchange their histories now. The controller asks for that only seconds after a join.
+    pub(crate) fn exchange_fencing_histories(&mut self, now: Duration) {
+        self.fencer.synchronize(now);
     }
 
     /// Fails unless a member is known to run nothing.
-    pub(crate) fn check_down(&self, now: Duration, name: &str) -> Result<(), String> {
+    pub(crate) fn check_down(&self, now: Duration, name: &str) -> Result<(), RequestError> {
         self.ownership.check_down(&self.context(now), name)
     }
 

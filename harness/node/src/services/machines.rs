@@ -63,9 +63,9 @@ impl Services {
         }
     }
 
-    /// Takes over the entries of an earlier process. Unless they are `of_this_boot`, a reboot may have ended them.
-    pub(crate) fn inherit(&mut self, resources: impl IntoIterator<Item = (String, Resource)>, of_this_boot: bool) {
-        self.with_machines(Duration::ZERO, |it, _, _| it.inherit(resources, of_this_boot));
+    /// Takes over the entries of an earlier process.
+    pub(crate) fn inherit(&mut self, resources: impl IntoIterator<Item = (String, Resource)>) {
+        self.with_machines(Duration::ZERO, |it, _, _| it.inherit(resources));
     }
 
     /// An operation has ended. Returns its result for the controller; `None` if it is repeated.

@@ -67,6 +67,7 @@ use crate::ownership::Ownership;
 use crate::peers::Peers;
 use crate::planning::Planning;
 use crate::problems::Problems;
+use crate::promotion::Scores;
 use crate::records::Records;
 use crate::request::Requests;
 use crate::shutdown::{ForcedStop, Shutdown};
@@ -125,6 +126,7 @@ pub struct Services {
     records: Records,
     requests: Requests,
     runs: MetadataRuns,
+    scores: Scores,
     shutdown: Shutdown,
     storage: Storage,
     watchdog: Watchdog,

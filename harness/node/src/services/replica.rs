@@ -88,6 +88,7 @@ impl Services {
         if changed.configuration {
             self.link.note_configuration();
             self.machines.note_configuration();
+            self.scores.note_configuration();
             self.configure_fencer(now);
             self.with_ownership(now, Ownership::configure);
             self.update_voters();

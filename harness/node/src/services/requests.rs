@@ -6,7 +6,7 @@ use crate::request::durability::Need;
 use crate::request::{Command, Output, Request, Requests, Session, Writer};
 use crate::risks::{Fault, added_without_target};
 use crate::work::Task;
-use crate::{Asker, RequestError, Sight};
+use crate::{Asker, Obstacle, RequestError, Sight};
 use agents::fencer;
 use cib_core::cib::Request as CibRequest;
 use policy_core::coordinator::attributes::{self, Update};
@@ -89,15 +89,18 @@ impl Services {
             return self.requests.durability().need(&cx, request, None);
         };
         if let Some(reason) = self.ownership.object_to_deletion(&cx, &after) {
-            return Err(RequestError::NotNow(reason));
+            return Err(Obstacle::InUse(reason).into());
         }
         let mut faults = Fault::added(cx.replica.trusted(), &after);
         if faults.is_empty() {
             faults = added_without_target(&|agent| self.fencer.addressing(agent), cx.replica.trusted(), &after);
         }
-        let problems = faults.iter().map(Fault::to_string).reduce(|all, next| format!("{all}; {next}"));
-        let problems = problems.or_else(|| self.ownership.object_to_duplicate(&cx, &after));
-        problems.map_or(Ok(()), |problems| Err(RequestError::Refused(problems)))?;
+        if !faults.is_empty() {
+            return Err(RequestError::Faults(faults));
+        }
+        if let Some(reason) = self.ownership.object_to_duplicate(&cx, &after) {
+            return Err(RequestError::Duplicate(reason));
+        }
         self.requests.durability().need(&cx, request, Some(&after))
     }
 

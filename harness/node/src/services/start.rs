@@ -73,6 +73,7 @@ impl Services {
             cib_changes: 0,
             last_patch: None,
             ending: None,
+            scores: Default::default(),
             shutdown: Default::default(),
             forced_stop: Default::default(),
             wake: None,

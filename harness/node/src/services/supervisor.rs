@@ -24,7 +24,7 @@ impl Services {
         if inherited.is_last_of_two && self.config.totem.quorum.two_node {
             self.outgoing.push(Wish::CancelWaitForAll);
         }
-        self.inherit(inherited.resources(), true);
+        self.inherit(inherited.resources());
     }
 
     /// [Adopts](agents::executor::Executor::adopt) an agent that an earlier process has left on this machine. Call this

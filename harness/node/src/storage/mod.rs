@@ -209,7 +209,7 @@ mod tests {
     #[test]
     fn a_damaged_number_does_not_count_as_zero() {
         let builder = NodeConfig::builder("a", Duration::from_secs(1_800_000_000));
-        let mut config = builder.members([(1, "a", ([10, 0, 0, 1], 5405))]).build().unwrap();
+        let mut config = builder.members([(1, "a", ([10, 0, 0, 1], 5405))]).trusted_network().build().unwrap();
         let sequence = |config: &NodeConfig, name| {
             let stored = Stored::read(|_| Some(b"1\0".to_vec()), [(name, 0)].into_iter());
             stored.checked(config, Duration::ZERO).map(|it| it.ring_sequence())

@@ -2,7 +2,9 @@
 
 use agents::{Agent, Context, ExitStatus, FenceAgent, Progress, native::Registry};
 use bytes::Bytes;
-use harness_node::{EmbeddedNode, EmbeddedOutput, MemoryStorage, NodeConfig, Outcome, Reply, Request, RequestId};
+use harness_node::{
+    EmbeddedNode, EmbeddedOutput, Event, MemoryStorage, NodeConfig, Outcome, Reply, Request, RequestId,
+};
 use rand::RngExt;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -26,6 +28,15 @@ pub(crate) struct World {
     pub(crate) fencing_lies: bool,
     /// The machine on which the job's monitor reports "not installed".
     pub(crate) uninstalled: Option<usize>,
+    /// The job's stop reports that there, too.
+    pub(crate) cannot_stop: bool,
+    /// The state of `ocf:demo:Database`, by machine. It outlives a node's process.
+    pub(crate) databases: BTreeMap<usize, ExitStatus>,
+    /// The machines on which it was promoted, in order.
+    pub(crate) promotions: Vec<usize>,
+    /// The machine on which its monitor panics once.
+    pub(crate) monitor_panics: Option<usize>,
+    pub(crate) fencing_panics: bool,
     /// Each agent of `ocf:demo:Copy` has a clone of this.
     pub(crate) copies: Arc<()>,
     /// Their promotion scores, by machine.
@@ -48,7 +59,11 @@ impl Agent for Machine {
         if context.now == context.since {
             return Progress::Later(context.now + Duration::from_secs(4));
         }
-        self.1.lock().unwrap().running.remove(&self.0);
+        let mut world = self.1.lock().unwrap();
+        if world.cannot_stop && world.uninstalled == Some(self.0) {
+            return ExitStatus::INSTALLED.into();
+        }
+        world.running.remove(&self.0);
         ExitStatus::OK.into()
     }
 
@@ -101,8 +116,46 @@ impl Agent for Copy {
     }
 }
 
+/// A promotable service without a score of its own.
+struct Database(Machine);
+
+impl Database {
+    fn enter(&mut self, state: ExitStatus) -> Progress {
+        self.0.1.lock().unwrap().databases.insert(self.0.0, state);
+        ExitStatus::OK.into()
+    }
+}
+
+impl Agent for Database {
+    fn start(&mut self, _: &Context<'_>) -> Progress {
+        self.enter(ExitStatus::OK)
+    }
+
+    fn stop(&mut self, _: &Context<'_>) -> Progress {
+        self.enter(ExitStatus::NOT_RUNNING)
+    }
+
+    fn promote(&mut self, _: &Context<'_>) -> Progress {
+        self.0.1.lock().unwrap().promotions.push(self.0.0);
+        self.enter(ExitStatus::RUNNING_PROMOTED)
+    }
+
+    fn demote(&mut self, _: &Context<'_>) -> Progress {
+        self.enter(ExitStatus::OK)
+    }
+
+    fn monitor(&mut self, _: &Context<'_>) -> Progress {
+        let Machine(at, world) = &self.0;
+        let panics = world.lock().unwrap().monitor_panics.take_if(|other| other == at).is_some();
+        assert!(!panics, "a bug");
+        world.lock().unwrap().databases.get(at).copied().unwrap_or(ExitStatus::NOT_RUNNING).into()
+    }
+}
+
 impl FenceAgent for Machine {
     fn off(&mut self, plug: &str, context: &Context<'_>) -> Progress {
+        let panics = self.1.lock().unwrap().fencing_panics;
+        assert!(!panics, "a bug");
         let mut world = self.1.lock().unwrap();
         if context.now > context.since || world.fencing_lies {
             world.fenced += 1;
@@ -116,12 +169,13 @@ impl FenceAgent for Machine {
 #[derive(Default)]
 pub(crate) struct Host {
     pub(crate) node: Option<EmbeddedNode>,
-    storage: MemoryStorage,
+    pub(crate) storage: MemoryStorage,
     /// A write, and when it becomes durable.
     writing: Option<(Duration, &'static str, Bytes)>,
     pub(crate) boots_at: Duration,
     /// The members that it is configured with, if they are more than [`NODES`].
     pub(crate) listed: usize,
+    pub(crate) secret: Option<&'static str>,
 }
 
 #[derive(Default)]
@@ -134,7 +188,9 @@ pub(crate) struct Cluster {
     pub(crate) acknowledged: Vec<u64>,
     /// How requests have ended, by node, since its last boot.
     pub(crate) outcomes: BTreeMap<(usize, RequestId), Outcome>,
-    pub(crate) log: Vec<(usize, String)>,
+    pub(crate) log: Vec<(usize, Event)>,
+    /// If set, all datagrams that are sent.
+    pub(crate) capture: Option<Vec<Bytes>>,
     pub(crate) lost_writes: usize,
     /// A deliberate bug: writes of the CIB are confirmed before they are durable.
     pub(crate) storage_lies: bool,
@@ -146,6 +202,8 @@ pub(crate) struct Cluster {
     pub(crate) has_numeric_names: bool,
     /// The nodes are told in which boot of their machines they run.
     pub(crate) names_boots: bool,
+    /// The panics of agents fail their actions, instead of the test.
+    pub(crate) catches_panics: bool,
 }
 
 pub(crate) fn address(at: usize) -> SocketAddr {
@@ -199,6 +257,11 @@ impl Cluster {
         }
         (host.node, host.boots_at) = (None, self.net.now + ms(self.net.rng.random_range(300..4000)));
         self.world.lock().unwrap().running.remove(&at);
+        self.world.lock().unwrap().databases.remove(&at);
+    }
+
+    pub(crate) fn has_logged(&self, text: &str) -> bool {
+        self.log.iter().any(|(_, event)| event.to_string().contains(text))
     }
 
     /// Replaces the node's process. The job goes on running.
@@ -238,8 +301,15 @@ impl Cluster {
             )
             .token_timeout(Duration::from_secs(1))
             .initial_configuration(CRM);
+        let config =
+            if let Some(secret) = self.hosts[at].secret { config.secret(secret) } else { config.trusted_network() };
         let (job, switch) = (Machine(at, self.world.clone()), Machine(at, self.world.clone()));
         let mut agents = Registry::default();
+        if !self.catches_panics {
+            agents.propagate_panics();
+        }
+        let machine = job.clone();
+        agents.register("demo", "Database", move |_| Box::new(Database(machine.clone())));
         let machine = job.clone();
         agents.register("demo", "Copy", move |_| {
             let _alive = machine.1.lock().unwrap().copies.clone();
@@ -296,6 +366,7 @@ impl Driver for Cluster {
             match output {
                 EmbeddedOutput::Transmit { to, datagram, .. } => {
                     assert!(datagram.len() <= 1500);
+                    self.capture.iter_mut().for_each(|all| all.push(datagram.clone()));
                     self.net.send(at, usize::from(to.port() - 7000), (at, datagram));
                 }
                 EmbeddedOutput::Store { key, value } => {
@@ -312,7 +383,7 @@ impl Driver for Cluster {
                 EmbeddedOutput::Ended { request, outcome } => {
                     assert!(self.outcomes.insert((at, request), outcome).is_none(), "a request has ended twice");
                 }
-                EmbeddedOutput::Event(event) => self.log.push((at, event.to_string())),
+                EmbeddedOutput::Event(event) => self.log.push((at, event)),
                 EmbeddedOutput::Exit { code: 0 } if self.world.lock().unwrap().running.contains(&at) => {
                     panic!("a clean exit has left the job running")
                 }

@@ -3,7 +3,7 @@
 use crate::cluster::{Cluster, NODES};
 use cib_core::cib::{self, Operation};
 use cib_core::xml::Document;
-use harness_node::Request;
+use harness_node::{FenceAction, Request};
 use rand::RngExt;
 
 fn change(number: u64) -> Request {
@@ -97,10 +97,10 @@ fn others_learn_of_the_fencing_that_a_restarted_node_requests() {
     let mut cluster = Cluster::new(1);
     for number in [1, 2] {
         cluster.log.clear();
-        cluster.request(1, Request::Fence { number, target: "n2".into(), action: "off".into() });
+        cluster.request(1, Request::Fence { number, target: "n2".into(), action: FenceAction::Off });
         cluster.pass(15_000);
         assert!(cluster.acknowledged.contains(&number));
-        assert!(cluster.log.iter().any(|(at, line)| *at == 0 && line.contains("n2 was terminated (off)")));
+        assert!(cluster.log.iter().any(|(at, line)| *at == 0 && line.to_string().contains("n2 was terminated (off)")));
         cluster.crash(1);
         cluster.pass(15_000);
     }

@@ -1,10 +1,13 @@
 //! Tests of a node as a program embeds it.
 
 mod cluster;
+mod events;
 mod faults;
 mod members;
+mod promotion;
 mod requests;
 mod restarts;
+mod secrets;
 mod stored;
 mod under_turmoil;
 

@@ -26,7 +26,7 @@ fn shut_down(cluster: &mut Cluster, at: usize) {
 }
 
 fn expected_votes(node: &EmbeddedNode) -> usize {
-    node.member().status().votes.unwrap().info(totem_core::wire::NodeId(0)).unwrap().expected as usize
+    node.expected_votes() as usize
 }
 
 fn assert_members(cluster: &Cluster, members: &[usize]) {

@@ -43,8 +43,10 @@ fn a_change_builds_on_the_one_before() {
     let wrong = cluster.call(1, |node, now| node.change(now, |it| it.param("a", "x", 1).prefers("b", "n2", 1)));
     let last = cluster.ask(1, |node, now| node.change(now, |it| it.prefers("a", "n2", 100)));
     assert_eq!((&cluster.outcomes[&(1, first)], last), (&Outcome::Stored, Outcome::Stored));
-    let Outcome::Refused(error) = &cluster.outcomes[&(1, wrong)] else { panic!("there is no b") };
-    assert!(error.to_string().contains("there is no resource 'b'"), "{error}");
+    let Outcome::Refused(RequestError::Cluster(error)) = &cluster.outcomes[&(1, wrong)] else {
+        panic!("there is no b")
+    };
+    std::assert_matches!(error, policy_core::ClusterError::UnknownResource { name, .. } if name == "b");
     cluster.pass(3000);
     assert_eq!((running(&cluster, "a"), value(&cluster, 0, "x")), (vec!["n2".to_owned()], None));
 }

@@ -32,9 +32,9 @@ fn a_shutdown_right_after_a_restart_stops_the_service() {
     assert!(cluster.hosts[at].node.is_none());
 }
 
-/// A cluster whose nodes know their boots, and the machine of the job, which has just lost the job's program.
-fn without_program() -> (Cluster, usize) {
-    let mut cluster = Cluster { names_boots: true, ..Cluster::unstarted(1, NODES) };
+/// A cluster, and the machine of the job, which has just lost the job's program.
+fn without_program(names_boots: bool) -> (Cluster, usize) {
+    let mut cluster = Cluster { names_boots, ..Cluster::unstarted(1, NODES) };
     cluster.pass(8000);
     let at = holder(&cluster).unwrap();
     cluster.world.lock().unwrap().uninstalled = Some(at);
@@ -43,19 +43,54 @@ fn without_program() -> (Cluster, usize) {
 
 #[test]
 fn a_service_that_cannot_be_probed_after_a_restart_is_stopped_first() {
-    let (mut cluster, at) = without_program();
-    cluster.restart_process(at);
-    cluster.pass(60_000);
-    assert!(cluster.log.iter().any(|(_, line)| line.contains("its agent cannot check that")));
-    // The agent checks that the job never runs twice.
-    assert!(holder(&cluster).is_some_and(|other| other != at));
+    for (before, after) in [(true, true), (false, false), (true, false), (false, true)] {
+        let (mut cluster, at) = without_program(before);
+        cluster.names_boots = after;
+        cluster.restart_process(at);
+        cluster.pass(20_000);
+        assert!(cluster.has_logged("its agent cannot check that"));
+        // The agent checks that the job never runs twice.
+        assert!(holder(&cluster).is_some_and(|other| other != at));
+    }
 }
 
 #[test]
 fn a_service_that_cannot_be_probed_after_a_reboot_needs_no_stop() {
-    let (mut cluster, at) = without_program();
+    let (mut cluster, at) = without_program(true);
     (0..NODES).for_each(|at| cluster.crash(at));
     cluster.pass(60_000);
-    assert!(!cluster.log.iter().any(|(_, line)| line.contains("its agent cannot check that")));
+    assert!(!cluster.has_logged("its agent cannot check that"));
     assert!(holder(&cluster).is_some_and(|other| other != at));
+}
+
+#[test]
+fn a_service_that_cannot_be_stopped_either_has_its_machine_fenced_once_each_time() {
+    let (mut cluster, _) = without_program(false);
+    cluster.world.lock().unwrap().cannot_stop = true;
+    let mut machines = Vec::new();
+    for fencings in 1..=3 {
+        let at = holder(&cluster).unwrap();
+        machines.push(at);
+        cluster.world.lock().unwrap().uninstalled = Some(at);
+        cluster.restart_process(at);
+        cluster.pass(40_000);
+        assert!(holder(&cluster).is_some_and(|other| other != at));
+        assert_eq!((cluster.world.lock().unwrap().fenced, cluster.node(at).group().len()), (fencings, NODES));
+        cluster.world.lock().unwrap().uninstalled = None;
+        let cleanup = Request::CleanUp { resource: None, node: None };
+        cluster.request(at, cleanup);
+        cluster.pass(15_000);
+    }
+    assert!(machines[1..].contains(&machines[0]), "an earlier fencing must not count: {machines:?}");
+}
+
+#[test]
+fn a_single_machine_goes_on_without_a_service_that_it_has_lost() {
+    let mut cluster = Cluster { is_alone: true, ..Cluster::unstarted(1, 1) };
+    cluster.pass(30_000);
+    assert_eq!(holder(&cluster), Some(0));
+    cluster.world.lock().unwrap().uninstalled = Some(0);
+    cluster.crash(0);
+    cluster.pass(40_000);
+    assert!(!cluster.has_logged("its agent cannot check that") && !cluster.node(0).running("switch").is_empty());
 }

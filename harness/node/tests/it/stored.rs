@@ -158,7 +158,8 @@ fn restart(release: &str) -> Restarted {
     let cib = (1..=3).fold(before["cib.xml"].clone(), |cib, id| cib.replace(&format!(" dc-uuid=\"{id}\""), ""));
     before.insert("cib.xml".to_owned(), cib);
     let members = (1..=3).map(|id| (id, format!("n{id}"), ([10, 0, 0, 1], 7000 + id)));
-    let config = NodeConfig::builder("n1", Duration::from_secs(1_800_000_000)).members(members).build().unwrap();
+    let config = NodeConfig::builder("n1", Duration::from_secs(1_800_000_000)).members(members);
+    let config = config.trusted_network().build().unwrap();
     let mut node = EmbeddedNode::new(config, Registry::default(), values, Duration::ZERO).unwrap();
     // This makes it store the inventory that it has read.
     node.set_boot_id(Duration::ZERO, "second boot");

@@ -39,8 +39,10 @@ async fn drive(name: &'static str, storage: MemoryStorage) -> turmoil::Result {
     let (socket, mut buffer) = (turmoil::net::UdpSocket::bind(("0.0.0.0", 5405)).await?, [0; 1500]);
     let config = NodeConfig::builder(name, Duration::from_secs(1_800_000_000))
         .members((1..).zip(NAMES).map(|(id, name)| (id, name, (turmoil::lookup(name), 5405))))
+        .secret("the same on all three nodes")
         .initial_configuration(if now().is_zero() { CRM } else { "" }); // a restart depends on storage
     let mut agents = Registry::default();
+    agents.propagate_panics();
     agents.register("demo", "Job", move |_| Box::new(Machine(name)));
     agents.register_fence_agent("fence_demo", move |_| Box::new(Machine(name)));
     let mut node = EmbeddedNode::new(config.build()?, agents, storage.load(), now())?;

@@ -108,6 +108,7 @@ impl Simulation {
     pub(crate) fn own_start(&mut self, at: NodeIx) {
         let host = &mut self.hosts[at];
         host.own = NativeAgents::default();
+        host.own.registry().propagate_panics();
         for maker in self.builder.own.clone() {
             let (registry, node, shared) = (host.own.registry(), host.name.clone(), self.shared.clone());
             match maker {
@@ -221,9 +222,8 @@ impl Simulation {
         let Some(Run { call, lie }) = self.hosts[at].own.runs.remove(&run) else { return };
         let name = self.hosts[at].name.clone();
         self.check.pending_actions.run_ends(self.now, &name, run);
-        while let Some((attribute, value)) = self.hosts[at].own.registry().poll_score() {
-            let node = name.clone();
-            self.effect(at, Effect::Attribute { node, name: attribute, value, dampen_ms: None, permanent: false });
+        while let Some((resource, fitness)) = self.hosts[at].own.registry().poll_fitness() {
+            self.reach(at, Input::Fitness(resource, fitness));
         }
         if call.agent.standard == Standard::Stonith {
             let has_succeeded = matches!(&exit, Exit::Answered(answer) if answer.rc == ExitStatus::OK);

@@ -225,7 +225,7 @@ impl Simulation {
                 }
             }
             Effect::Fence { node } => {
-                self.ask(at, Request::Fence { number: 0, target: node, action: "reboot".to_owned() })
+                self.ask(at, Request::Fence { number: 0, target: node, action: harness_node::FenceAction::Reboot })
             }
         }
     }

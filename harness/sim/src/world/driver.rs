@@ -41,6 +41,8 @@ enum FromRing {
 pub(crate) enum Input {
     /// An agent's run has ended.
     Exit(RunId, Exit),
+    /// An agent in Rust has shown how fit its resource is for promotion.
+    Fitness(String, agents::native::Fitness),
     /// An operator or an agent asks for something.
     Request(Request),
     /// An event on the connection to a remote host.
@@ -391,6 +393,7 @@ impl Input {
     fn reach(self, services: &mut Services, now: Duration) -> Result<(), RequestError> {
         match self {
             Input::Exit(run, exit) => services.handle_exit(now, run, exit),
+            Input::Fitness(resource, fitness) => services.handle_fitness(now, &resource, fitness),
             Input::Request(request) => return services.request_by(now, Asker::default(), request),
             Input::Remote(remote, event) => services.handle_remote(now, &remote, event),
             Input::Shutdown => services.shutdown(now),

@@ -148,6 +148,13 @@ impl Attributes {
         }
     }
 
+    /// The write that an update of an ordinary attribute of this node will lead to, for a caller that needs the value
+    /// in the CIB before its own next write. The update is still needed.
+    pub fn early_write(&self, name: &str, value: &str) -> CibWrite {
+        let of = Value { node: self.name.clone(), value: Some(value.to_owned()), remote: false };
+        write_value(name, &Attribute::default(), &self.me.to_string(), &of)
+    }
+
     /// Removes all transient attributes of a node from the CIB.
     pub(super) fn erase_from_cib(&mut self, node: &str) {
         self.calls += 1;
