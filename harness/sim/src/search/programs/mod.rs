@@ -207,7 +207,9 @@ impl Search {
             _ if is_long => LONG_STALL,
             _ => LENGTHS[self.rng.random_range(0..LENGTHS.len())],
         };
-        let length = fault.length(Duration::from_millis(usual), self.timeouts);
+        // Every second short pause also outlasts the first work of the next holder.
+        let factor = if fault == Fault::ShortPause && tried % 2 == 1 { 2 } else { 1 };
+        let length = fault.length(Duration::from_millis(usual), self.timeouts) * factor;
         // Successive tries hit different tasks. Of tasks that wake each other, the last is most likely to sleep.
         let candidate = visit.candidates - 1 - (tried % visit.candidates as usize) as u32;
         let mut run = Run::clone(earlier);

@@ -89,7 +89,7 @@ async fn charge(rows: Arc<Seen>, latency: Duration, limit: Duration) {
 #[test]
 fn a_request_outside_the_fleet_hits_its_timeout() {
     let tests = [
-        test(|_, rows| charge(rows, ms(2), SECOND * 3)),
+        test(|_, rows| charge(rows, ms(2), SECOND * 10)),
         test(|_, rows| async { drop(tokio::spawn(charge(rows, ms(2), SECOND * 60))) }),
         test(|_, rows| async { drop(tokio::spawn(charge(rows, ms(80), SECOND * 30))) }),
     ];
