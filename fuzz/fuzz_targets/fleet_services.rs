@@ -7,7 +7,7 @@ use libfuzzer_sys::fuzz_target;
 use std::time::Duration;
 use totem_core::member::{self, Member};
 use totem_core::services::RetainedKeys;
-use totem_core::services::{AttemptEnd, Batch, Config, Ensemble, IdempotencyTable, Identity, Request, Retry};
+use totem_core::services::{AttemptEnd, Batch, Config, RawEnsemble, IdempotencyTable, Identity, Request, Retry};
 use totem_core::wire::NodeId;
 
 const NODE: NodeId = NodeId(1);
@@ -28,7 +28,7 @@ fuzz_target!(|data: &[u8]| {
     let mut now = Duration::ZERO;
     let ring = member::Config::for_nodes(&[NODE]).without_quorum();
     let member = Member::new(ring, member::Identity::new(NODE, 1), now).unwrap();
-    let mut one = Ensemble::new(member, Config::new([NODE]), Identity::new(NODE, 1), now).unwrap();
+    let mut one = RawEnsemble::new(member, Config::new([NODE]).in_memory(), Identity::new(NODE, 1), now).unwrap();
     let mut batch = Batch::new().put([b"\0jobs\0", &data[..]].concat(), "");
     for table in ['p', 'l', 'd'] {
         batch = batch.put(format!("\0jobs\0\x01\0\0\0q{table}{:032}", 1), data.clone());

@@ -7,12 +7,12 @@ use libfuzzer_sys::fuzz_target;
 use std::time::Duration;
 use totem_core::member::{self, Member};
 use totem_core::ring::Guarantee;
-use totem_core::services::{Batch, Config, Ensemble, Identity, Request, Restored, Services};
+use totem_core::services::{Batch, Config, RawEnsemble, Identity, Request, Restored, Services};
 use totem_core::wire::NodeId;
 
 const NODE: NodeId = NodeId(1);
 
-fn run(one: &mut Ensemble, now: &mut Duration) {
+fn run(one: &mut RawEnsemble, now: &mut Duration) {
     for _ in 0..50 {
         *now = one.poll_timeout().unwrap().max(*now);
         one.handle_timeout(*now);
@@ -27,11 +27,11 @@ fn overwritten(file: &[u8], at: u8, bytes: &[u8]) -> Bytes {
 
 fuzz_target!(|data: &[u8]| {
     let Some((&at, bytes)) = data.split_first() else { return };
-    let (mut config, mut now) = (Config::new([NODE]), Duration::ZERO);
+    let (mut config, mut now) = (Config::new([NODE]).in_memory(), Duration::ZERO);
     config.check_interval = Some(Duration::from_secs(1));
     let ring = member::Config::for_nodes(&[NODE]).without_quorum();
     let member = Member::new(ring, member::Identity::new(NODE, 1), now).unwrap();
-    let mut one = Ensemble::new(member, config.clone(), Identity::new(NODE, 1), now).unwrap();
+    let mut one = RawEnsemble::new(member, config.clone(), Identity::new(NODE, 1), now).unwrap();
     one.request(now, Request::write(Batch::new().put("key", "value")));
     run(&mut one, &mut now);
 

@@ -12,4 +12,4 @@ enum Value {
     D { a: Option<()> },
 }
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| harness_fleet::fuzz_codec::<Value>(data).unwrap());
+libfuzzer_sys::fuzz_target!(|data: &[u8]| totem_core::services::typed::fuzz_codec::<Value>(data).unwrap());

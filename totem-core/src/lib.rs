@@ -72,10 +72,16 @@ pub mod ring;
 mod serialization;
 pub mod services;
 pub mod sync;
+#[cfg(feature = "testing")]
+pub mod testing;
 pub mod wire;
 
 pub use groups::GroupName;
 pub use member::{Config, GroupError, Identity, LinkIx, Member, Output};
 pub use quorum::{Quorum, TieBreaker};
 pub use ring::{ConfigError, Guarantee};
+#[cfg(feature = "typed")]
+pub use services::typed::{RequestError, StateMachine};
+#[cfg(feature = "typed")]
+pub use services::{Context, Ensemble, EnsembleConfig, EnsembleOutput, FileWrite};
 pub use wire::NodeId;

@@ -147,7 +147,6 @@
 pub mod behaviour;
 
 mod api;
-mod codec;
 mod config;
 mod runtime;
 mod state;
@@ -169,7 +168,7 @@ pub use api::shards::{Shard, Shards};
 pub use api::transaction::Transaction;
 pub use api::typed_map::{TypedChange, TypedMap, TypedWatch, Versioned};
 pub use bytes::Bytes;
-pub use codec::{CodecError, RequestError, fuzz_codec};
+pub use codec::{CodecError, RequestError, StateMachine};
 pub use config::member_list::ChangeError;
 pub use config::{Addresses, Config, ConfigError, PORT};
 #[cfg(feature = "sim")]
@@ -177,7 +176,7 @@ pub use config::{Addresses, Config, ConfigError, PORT};
 pub use runtime::stepped::{Effect, Start, Stepped};
 pub use state::replicated::{Replicated, StateError};
 pub use state::task::AsyncState;
-pub use state::typed::{StateMachine, TypedState};
+pub use state::typed::TypedState;
 pub use status::explanation::Why;
 pub use status::health::Health;
 pub use status::issues::Trouble;
@@ -188,8 +187,8 @@ pub use store::StoreError;
 pub use store::simulated::{Directory, Volume};
 pub use totem_core::member::{Difference, Exclusion, PathFault, Symptom, Unreachable};
 pub use totem_core::services::{
-    Batch, ClusterId, Context, Entry, Limits, NotDone, Outcome, Position, Primary, Refusal, Request, Retry, Services,
-    Snapshot, State, StateFault, Token,
+    Batch, ClusterId, Context, Entry, LimitKind, Limits, NotDone, Outcome, Position, Primary, Refusal, Request, Retry,
+    Services, Snapshot, State, StateFault, Token, VoterFault,
 };
 #[cfg(feature = "sim")]
 #[doc(hidden)]
@@ -221,7 +220,7 @@ use thiserror::Error;
 use tokio::sync::oneshot;
 use totem_core::link::{Knet, Settings};
 use totem_core::member::{self, Member, NodeList, STOCK};
-use totem_core::services::{self, Recovery, Timing};
+use totem_core::services::{self, Recovery, Timing, typed as codec};
 use totem_core::wire::NodeId;
 
 /// How long the first requests wait for the fleet to form.
@@ -278,8 +277,7 @@ macro_rules! debug_as_sentence {
     )*};
 }
 
-debug_as_sentence!(JoinError, ConfigError, ChangeError, StoreError, BackupError, Why, CodecError, RequestError);
-debug_as_sentence!(ReadError, StateError);
+debug_as_sentence!(JoinError, ConfigError, ChangeError, StoreError, BackupError, Why, ReadError, StateError);
 
 /// A handle to this process's membership in a fleet.
 ///

@@ -65,6 +65,24 @@ impl Member {
         Ok(())
     }
 
+    /// Replaces the peers of a member without links and votes, and tells the others of its list. Ids and addresses
+    /// must be unique, and include this node.
+    #[cfg(feature = "typed")]
+    pub(crate) fn set_peers(&mut self, now: Duration, mut peers: Vec<(NodeId, std::net::SocketAddr)>) {
+        use super::{Listed, NodeList};
+        debug_assert!(self.links.is_none() && self.votes.is_none(), "links or votes would keep the old list");
+        self.now = now;
+        peers.sort();
+        let new = Config::new(peers.iter().copied()).peers;
+        if new != self.config.peers {
+            self.change_nodes(Config { peers: new, ..self.config.clone() }, None);
+            self.end_exclusions(|node| peers.iter().all(|(listed, _)| *listed != node));
+        }
+        let listed = |(id, at): (NodeId, _)| (id, Listed { name: format!("node {id}"), addresses: [(0, at)].into() });
+        let (nodes, token) = (peers.into_iter().map(listed).collect(), self.ring.config().timers.token);
+        self.introduce(NodeList { nodes, token, address_translation: false });
+    }
+
     fn check_list(&self, new: &Config) -> Result<(), ConfigError> {
         new.check_nodes(self.node(), self.links.is_none())?;
         let has_rule = |voting: &Voting| matches!(voting, Voting::Majority | Voting::Quorum(_));

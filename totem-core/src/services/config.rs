@@ -69,7 +69,7 @@ impl Config {
             timing: Timing::brief(&Timers::with(&[], voters.len())),
             voters,
             recovery: Recovery::Remember,
-            durable: false,
+            durable: true,
             patience: Duration::from_secs(30),
             limits: Limits::default(),
             transfer: 256 * 1024,
@@ -83,6 +83,12 @@ impl Config {
             existing: false,
             bootstrap: BootstrapRule::AllVoters,
         }
+    }
+
+    /// Gives up durability: nothing is stored, and a majority that has restarted continues with what is left.
+    #[must_use]
+    pub fn in_memory(self) -> Self {
+        Self { durable: false, recovery: Recovery::Present, ..self }
     }
 
     /// The checks that a member makes at its start.
@@ -219,7 +225,7 @@ wire!(struct Limits { entries, bytes, value, waiting });
 pub struct Identity {
     /// The node id, as in the ring.
     pub node: NodeId,
-    /// The incarnation number, unique for each start of this node: the start time in nanoseconds, or a random number.
+    /// The incarnation number, which should differ for each start of this node. [`Start`](super::Start) derives it.
     #[doc(alias = "incarnation")]
     pub run: u64,
     /// The file that [`Output::Persist`](super::Output) wrote in earlier runs; empty if there is none. A last record

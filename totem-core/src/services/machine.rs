@@ -17,6 +17,7 @@ use super::membership::Membership;
 use super::message::{Message, Messages};
 use super::mirror::Mirror;
 use super::releases::{self, Releases};
+use super::removal::Removals;
 use super::replays::Replays;
 use super::replica::Replica;
 use super::request::Operation;
@@ -44,8 +45,8 @@ use std::time::Duration;
 
 /// Replicated state, locks, queues, events and timers beside a [`Member`].
 ///
-/// It follows the [idiom](crate#the-drain-rule) of this crate. [`Ensemble`](super::Ensemble) is the two together; a
-/// driver that has a member of its own, such as a whole cluster node, calls after everything that it does with the
+/// It follows the [idiom](crate#the-drain-rule) of this crate. [`RawEnsemble`](super::RawEnsemble) is the two
+/// together; a driver that has a member of its own, such as a whole cluster node, calls after everything that it does with the
 /// member:
 ///
 /// 1. [`handle_output`](Self::handle_output) with each output of the member, in order;
@@ -75,6 +76,7 @@ pub struct Services {
     pub(super) screening: Screening,
     pub(super) last_members: LastMembers,
     pub(super) scaling: Scaling,
+    pub(super) removals: Removals,
 
     // the state
     pub(super) replica: Replica,
@@ -138,6 +140,7 @@ impl Services {
             screening: Screening::default(),
             last_members: LastMembers::default(),
             scaling: Scaling::default(),
+            removals: Removals::default(),
             replica: Replica::default(),
             status: ReplicaStatus::default(),
             committed: Committed::default(),
@@ -341,6 +344,7 @@ impl Services {
         self.fire();
         self.expire_requests();
         self.continue_migrations();
+        self.continue_removals();
         self.remind();
         self.continue_saving();
         self.record_readable();
@@ -359,6 +363,7 @@ impl Services {
             self.next_expiry(),
             self.requests.next_timeout(),
             self.next_migration_step(),
+            self.removals.due(),
             self.next_reminder(),
             self.next_save(),
             self.next_readable_record(),

@@ -1,39 +1,10 @@
 //! Services on top of ordered messages: leader election, replicated state, locks, queues, events, timers, membership.
 //!
-//! [`Services`] is a state machine that runs alongside a [`Member`](crate::member::Member); [`Ensemble`] combines the
-//! two. Users submit [`Request`]s, get one of three [`Outcome`]s, and read their member's replica.
+//! **Start with [`Ensemble`]**: a typed replicated state machine and locks, with one configuration and one store.
 //!
-//! ```
-//! use std::time::Duration;
-//! use totem_core::member::{self, Member};
-//! use totem_core::services::{Batch, Config, Ensemble, Event, Identity, Output, Request, Standing, Told};
-//! use totem_core::wire::NodeId;
-//!
-//! // a cluster of one; with more of them, datagrams go to the others as a bare member's do
-//! let (node, mut now) = (NodeId(1), Duration::ZERO);
-//! let member = Member::new(member::Config::for_nodes(&[node]), member::Identity::new(node, 7), now).unwrap();
-//! let mut one = Ensemble::new(member, Config::new([node]), Identity::new(node, 1), now).unwrap();
-//! let billing = one.request(now, Request::lock("billing"));
-//!
-//! let token = loop {
-//!     while let Some(told) = one.poll_output() {
-//!         match told {
-//!             Told::Member(_) => {} // datagrams to send, a ring sequence to store
-//!             Told::Services(Output::Event(Event::View(view))) => println!("{:?}", view.members),
-//!             _ => {}
-//!         }
-//!     }
-//!     // read the clock each time: the lease may have expired
-//!     if let Standing::Held { token, until, .. } = one.services().standing(now, billing) {
-//!         assert!(now < until);
-//!         break token;
-//!     }
-//!     now = one.poll_timeout().unwrap().max(now);
-//!     one.handle_timeout(now);
-//! };
-//! // a later holder has a greater token: this write is refused once another holds the lock
-//! one.request(now, Request::write(Batch::new().put("invoice/1", "paid")).under("billing", token));
-//! ```
+//! Beneath it, [`Services`] is a state machine on bytes that runs alongside a [`Member`](crate::member::Member), and
+//! [`RawEnsemble`] combines the two. Users submit [`Request`]s, get one of three [`Outcome`]s, and read their member's
+//! replica.
 //!
 //! Built on these requests are [`Sharding`], the [`IdempotencyTable`], and job queues ([`Services::poll_job`]).
 //! A job queue also takes the messages of the queue with its name.
@@ -45,8 +16,8 @@
 //!   expires on the holder's clock before the next holder starts. [SV-12] A lease cannot recall operations in flight,
 //!   so the protected resource has to check the [`Token`]. [SV-13]
 //! - **Replicated state**: a request answered with [`Outcome::Done`] is in every later state of the cluster, and a
-//!   refused one in none. Each takes effect at most once, in its member's order. With [`Config::durable`] this holds
-//!   even if all members crash at once.
+//!   refused one in none. Each takes effect at most once, in its member's order. This holds even if all members crash
+//!   at once, unless they run [`Config::in_memory`].
 //! - **Reads show only committed changes**, once the member [has a state](Services::has_state).
 //! - **Only a majority changes anything**, counted by the services themselves over a fixed set of voters, whatever the
 //!   ring's quorum says. [SV-12.8]
@@ -108,6 +79,7 @@ mod cow_map;
 mod disk;
 mod divergence;
 mod durability;
+#[cfg(feature = "typed")]
 mod ensemble;
 mod expiries;
 mod extension;
@@ -131,14 +103,17 @@ mod names;
 mod output;
 mod persistence;
 mod provenance;
+mod raw_ensemble;
 mod recent;
 mod releases;
+mod removal;
 mod replays;
 mod replica;
 mod request;
 mod requests;
 mod retention;
 mod rewrite;
+mod runner;
 mod scaling;
 mod screening;
 mod shards;
@@ -149,17 +124,22 @@ mod storage;
 mod term;
 mod timeline;
 mod transfer;
+#[cfg(feature = "typed")]
+pub mod typed;
 mod usage;
 mod versions;
 mod view;
 mod view_change;
 mod watch;
 
+pub use announcements::VoterFault;
 pub use backup::{Backup, Restored};
+pub use bounds::LimitKind;
 pub use codec::Malformed;
 pub use config::{Config, ConfigError, Identity, Limits, Recovery, Timing};
 pub use divergence::Check;
-pub use ensemble::{Ensemble, StartError, Told};
+#[cfg(feature = "typed")]
+pub use ensemble::{Ensemble, EnsembleConfig, EnsembleOutput, FileWrite, OpenError, Ticket};
 pub use external::Step;
 pub use fingerprint::{Fingerprint, Report, Structure};
 pub use health::{Health, StateFault};
@@ -170,8 +150,10 @@ pub use machine::Services;
 pub use mirror::{Feed, Portion};
 pub use names::{Position, RequestId, Session, Token};
 pub use output::{Entry, Event, Holder, Output, Participant, Primary, Standing, Taken, View, Write};
+pub use raw_ensemble::{RawEnsemble, Start, StartError, Told};
 pub use request::{Batch, NotDone, Outcome, Refusal, Request};
 pub use retention::{KeyStatus, RetainedKeys};
+pub use runner::{ExternalState, Progress, Runner, RunError};
 pub use scaling::BootstrapRule;
 pub use shards::Sharding;
 pub use state::{Context, Snapshot, State};

@@ -2,7 +2,7 @@
 
 use super::codec::wire;
 use super::label::Label;
-use super::{Limits, Position, RequestId, Token};
+use super::{LimitKind, Limits, Position, RequestId, Token, VoterFault};
 use crate::wire::NodeId;
 use bytes::Bytes;
 use std::fmt;
@@ -492,6 +492,8 @@ pub enum Refusal {
     /// A bound of the replicated state.
     #[error("{what}")]
     Limit {
+        /// The limit, which tells what helps.
+        kind: LimitKind,
         /// A sentence that names the limit and the excess.
         what: String,
     },
@@ -505,7 +507,7 @@ pub enum Refusal {
     #[error("cannot change the voters: {reason}")]
     Voters {
         /// Why.
-        reason: String,
+        reason: VoterFault,
     },
     /// No majority of the voters is present and has state.
     #[error("no majority of the members is present; the view says who is missing")]
@@ -582,7 +584,7 @@ wire!(enum Refusal, "refusal" {
     1 = Changed { key },
     2 = Taken { name },
     3 = Superseded { name },
-    4 = Limit { what },
+    4 = Limit { kind, what },
     5 = Missing { what },
     6 = Voters { reason },
     7 = NoMajority,

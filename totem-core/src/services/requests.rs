@@ -8,7 +8,7 @@ use super::message::Message;
 use super::replica::link;
 use super::request::{Operation, What};
 use super::{Event, Holder, Outcome, Output, Position, Refusal, Request, RequestId, Services, Session};
-use super::{Standing, Taken, Token};
+use super::{Standing, Taken, Token, VoterFault};
 use crate::ring::Guarantee;
 use crate::wire::NodeId;
 use bytes::Bytes;
@@ -85,6 +85,11 @@ impl Requests {
         RequestId(self.last_id + 1)
     }
 
+    pub(super) fn take_id(&mut self) -> RequestId {
+        self.last_id += 1;
+        RequestId(self.last_id)
+    }
+
     /// Whether a request still holds or waits for a lock or a message.
     pub(super) fn is_wanted(&self, id: RequestId) -> bool {
         self.interests.get(&id).is_some_and(|interest| !interest.released)
@@ -133,8 +138,7 @@ impl Services {
     /// they were made, each once at most, however often views change in between.
     pub fn request(&mut self, now: Duration, request: Request) -> RequestId {
         self.enter(now);
-        self.requests.last_id += 1;
-        let id = RequestId(self.requests.last_id);
+        let id = self.requests.take_id();
         if matches!(request.what, What::Operation(Operation::Leave)) {
             self.disk.note_leaving();
             self.requests.leaving = Leaving::default();
@@ -183,8 +187,7 @@ impl Services {
         {
             return;
         }
-        self.requests.last_id += 1;
-        let id = RequestId(self.requests.last_id);
+        let id = self.requests.take_id();
         self.requests.pending.push_back(Pending::quiet(id, request, self.now));
         self.send_pending();
     }
@@ -258,7 +261,9 @@ impl Services {
     }
 
     fn conclude(&mut self, request: RequestId, outcome: Outcome) {
-        if let Some(outcome) = self.jobs.migrations.intercept(request, outcome) {
+        if let Some(outcome) = self.jobs.migrations.intercept(request, outcome)
+            && let Some(outcome) = self.removals.intercept(self.now, request, outcome)
+        {
             self.outputs.push_back(Output::Answer { request, outcome });
         }
     }
@@ -351,7 +356,7 @@ impl Services {
     fn precede_voter_change(&mut self, place: usize, node: NodeId) -> Result<(), Refusal> {
         let Pending { since, preparation, .. } = self.requests.pending[place];
         match preparation {
-            _ if !self.config.durable => return Err(announcements::no_storage()),
+            _ if !self.config.durable => return Err(VoterFault::NoStorage.into()),
             Preparation::Nothing => {
                 self.requests.pending[place].preparation = Preparation::Barrier;
                 self.requests.insert_quietly(place, Request::current(), since);
@@ -364,7 +369,7 @@ impl Services {
                 self.requests.insert_quietly(place, announcement, since);
             }
             Preparation::Announcement if self.has_announced(node) => {}
-            Preparation::Announcement => return Err(announcements::not_announced()),
+            Preparation::Announcement => return Err(VoterFault::NotAnnounced.into()),
         }
         Ok(())
     }
@@ -389,7 +394,7 @@ impl Services {
 
     /// The last change of the voters, if this view has committed it. The next one requires that: majorities that
     /// are two changes apart need not intersect. [SV-12.8]
-    fn committed_voter_change(&self) -> Option<Position> {
+    pub(super) fn committed_voter_change(&self) -> Option<Position> {
         Some(self.replica.ledger.voters_changed).filter(|at| Some(*at) <= self.safe_position())
     }
 
@@ -425,6 +430,10 @@ impl Services {
         if session != self.session() {
             self.requests.session = session;
             self.begin_session();
+            // An earlier incarnation had the same number. Its answers would be taken for those of this one's requests.
+            if session.and_then(|it| self.replica.ledger.sessions.get(&it)).is_some_and(|it| it.last > 0) {
+                self.abandon_session();
+            }
         }
         let generation = self.committed.generation();
         if std::mem::replace(&mut self.requests.generation, generation) != generation && !self.compare_with_snapshot() {
@@ -586,7 +595,7 @@ impl Services {
             let sent = pending.number.is_some();
             let waits_for_disks =
                 blames_disks && matches!(pending.request.what, What::Operation(Operation::Voter { .. }));
-            let refusal = if waits_for_disks { announcements::not_stored() } else { refusal.clone() };
+            let refusal = if waits_for_disks { VoterFault::NotStored.into() } else { refusal.clone() };
             answers.push((pending.id, if sent { Outcome::Unknown } else { Outcome::Refused(refusal) }));
             sent
         });

@@ -2,6 +2,7 @@
 //!
 //! A request is held back or refused before it is sent, so all members apply the same changes.
 
+use super::LimitKind;
 use super::announcements::ANNOUNCEMENT_PREFIX;
 use super::codec::wire;
 use super::extension::Extension;
@@ -306,6 +307,7 @@ impl Services {
             _ if self.delays_lock() => Err(freed_too_late()),
             _ if fits(Fit::AfterCompaction) || ahead.0 > 0 => Ok(false),
             _ => Err(Refusal::Limit {
+                kind: LimitKind::DiskSpace,
                 what: format!(
                     "too few members have the disk space to write {} bytes beside {data} bytes of data: delete data, \
                      or enlarge their volumes{}",
@@ -403,7 +405,7 @@ fn affects_locks(request: &Request) -> bool {
 
 fn freed_too_late() -> Refusal {
     let what = "too few members have freed disk space in time: try again, and check their disks".to_owned();
-    Refusal::Limit { what }
+    Refusal::Limit { kind: LimitKind::DiskSpace, what }
 }
 
 /// Whether an entry records the progress of a job, a member, a state version, an initial value, a comparison or a

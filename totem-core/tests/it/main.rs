@@ -4,6 +4,7 @@
 
 #[cfg(feature = "links")]
 mod connectivity;
+mod ensemble;
 mod groups;
 mod join_backoff;
 #[cfg(feature = "links")]

@@ -9,7 +9,7 @@ use totem_core::config::Config;
 use totem_core::link::{Guard, Knet, Settings};
 use totem_core::member::{self, Identity, LinkIx, Member, Output};
 use totem_core::ring::ConfigurationKind;
-use totem_core::services::{Ensemble, Told};
+use totem_core::services::{RawEnsemble, Told};
 
 #[derive(Clone)]
 pub(crate) struct Datagram {
@@ -41,7 +41,7 @@ pub(crate) trait Router: Sized {
 
 pub(crate) enum Process {
     Bare(Box<Member>),
-    Fleet(Box<Ensemble>),
+    Fleet(Box<RawEnsemble>),
 }
 
 #[derive(Default)]

@@ -8,7 +8,7 @@ use super::discovery::Discovery;
 use super::ring_config::{Endpoint, Plan};
 use super::voters::Votes;
 use crate::runtime::coop::cooperative;
-use crate::runtime::engine::Core;
+use crate::runtime::engine::{Core, Startup};
 use crate::runtime::ring::RingCommand;
 use crate::status::telemetry::Level;
 use crate::{Addresses, Config, ConfigError, Fleet, Outcome, Refusal, Request};
@@ -25,9 +25,6 @@ use totem_core::wire::NodeId;
 
 /// The delay before a failed voter change is retried.
 pub(super) const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// How often, and for how long, to check that a removed member has stopped. Without quorum this cannot be determined.
-const REMOVAL_POLL_INTERVAL: Duration = Duration::from_millis(20);
-const REMOVAL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The key prefix of member entries. No map has an empty name.
 pub(super) const PREFIX: &[u8] = b"\0member\0";
 
@@ -366,7 +363,8 @@ impl Fleet {
         let plan = cooperative(Plan::of(&wanted)).await?;
         let addresses = plan.addresses.get(&name).into_iter().flatten().map(ToString::to_string);
         let configured = wanted.endpoints()?.remove(&name).into_iter().flatten().map(|endpoint| format!("@{endpoint}"));
-        self.write_member(&name, addresses.chain(configured).collect::<Vec<_>>().join(" ")).await
+        let (key, value) = ([PREFIX, name.as_bytes()].concat(), Vec::from_iter(addresses.chain(configured)).join(" "));
+        done(self.request(Request::write(Batch::new().put(key, value))).await)
     }
 
     /// Removes a member permanently, so that it no longer counts towards the majority.
@@ -382,33 +380,14 @@ impl Fleet {
         if !roster.all().any(|other| other == name) && is_voter().await != Some(true) {
             return Err(ChangeError::NoMember { name: name.to_owned(), members: roster.names() });
         }
-        // The vote goes first: the entry makes the member leave, and the others may need it for this change's majority.
-        self.remove_voter(node).await?;
-        self.write_member(name, String::new()).await?;
-        if name == self.name() {
-            return Ok(());
+        self.await_startup(Startup::Writable).await;
+        let (key, (caller, answer)) = (Bytes::from([PREFIX, name.as_bytes()].concat()), oneshot::channel());
+        self.handle.submit(move |core| core.remove_member(node, key, caller));
+        let (outcome, owned) = (answer.await.unwrap_or(Outcome::Unknown), name.to_owned());
+        if outcome == Outcome::Unknown && self.call(move |core| core.is_removed(&owned)).await == Some(true) {
+            return Err(ChangeError::AtWork(name.to_owned()));
         }
-        // It may never learn of its removal, so wait until it cannot hold a lease.
-        let stops = async {
-            while self.look(move |services| services.may_act(node)).await == Some(true) {
-                tokio::time::sleep(REMOVAL_POLL_INTERVAL).await;
-            }
-        };
-        let timeout = REMOVAL_TIMEOUT + roster.config.lease() * 2;
-        tokio::time::timeout(timeout, stops).await.map_err(|_| ChangeError::AtWork(name.to_owned()))?;
-        // It may have added itself as a voter again before it saw the entry.
-        if is_voter().await == Some(true) {
-            self.remove_voter(node).await?;
-        }
-        Ok(())
-    }
-
-    /// A change of the voters is refused while the view or the last change is uncommitted, but not after that answer.
-    async fn remove_voter(&self, node: NodeId) -> Result<(), ChangeError> {
-        match self.request(Request::remove_voter(node)).await {
-            Outcome::Refused(Refusal::Voters { .. }) => done(self.request(Request::remove_voter(node)).await),
-            outcome => done(outcome),
-        }
+        done(outcome)
     }
 
     /// Replaces a permanently lost member: [`remove_member`](Fleet::remove_member), then
@@ -430,11 +409,6 @@ impl Fleet {
             self.remove_member(old).await?;
         }
         self.add_member(new, at).await
-    }
-
-    async fn write_member(&self, name: &str, addresses: String) -> Result<(), ChangeError> {
-        let key = [PREFIX, name.as_bytes()].concat();
-        done(self.request(Request::write(Batch::new().put(key, addresses))).await)
     }
 
     /// Rotates the secret without downtime, and returns once this member uses the new one.

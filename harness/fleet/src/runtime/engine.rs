@@ -25,6 +25,7 @@ use totem_core::member::{Difference, Lists};
 use totem_core::ring::Visit;
 use totem_core::services::{Event, Outcome, Output, Position, Primary, Request, RequestId, Services};
 use totem_core::services::{LocalLease, Standing, Token, View};
+use totem_core::wire::NodeId;
 
 /// How long a leaving member waits for its releases to be committed.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -372,6 +373,13 @@ impl Core {
         let pending = Pending { caller, since: now, task: task.map(|(name, _)| name.clone()) };
         let id = self.submit(now, request);
         self.answers.push_back((id, pending));
+    }
+
+    /// As [`Services::remove_member`].
+    pub(crate) fn remove_member(&mut self, node: NodeId, key: bytes::Bytes, caller: Caller) {
+        let since = self.clock.now();
+        let id = self.services.remove_member(since, node, key);
+        self.answers.push_back((id, Pending { caller, since, task: None }));
     }
 
     /// Passes a request to the services.

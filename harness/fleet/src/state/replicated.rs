@@ -1,7 +1,7 @@
 //! User-defined replicated state machines on raw bytes.
 
 use super::queues::WorkQueue;
-use super::task::{Blocking, StateTask, TaskState, Work};
+use super::task::{Blocking, StateTask, Untyped, Work};
 use crate::runtime::background::Task;
 use crate::runtime::clock::Clock;
 use crate::runtime::engine::{Core, Mailbox};
@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::task::{Context, Wake};
 use std::thread::{self, Thread};
 use tokio::sync::{mpsc, oneshot};
+use totem_core::services::ExternalState;
 
 /// Why a replicated state cannot be registered.
 #[derive(thiserror::Error)]
@@ -171,7 +172,9 @@ fn look<S: Any, T: Send + 'static>(
     let read = move |state: Option<&S>| _ = sender.send(state.map(read));
     if core.state_tasks.contains_key(name) && core.services.ensure_running(name).is_ok() {
         let read = |state: &mut dyn Any| {
-            read(state.downcast_ref().or_else(|| state.downcast_ref().map(|Blocking(state)| state)))
+            let untyped = || state.downcast_ref().map(|Untyped(state)| state);
+            let blocking = || state.downcast_ref().map(|Untyped(Blocking(state))| state);
+            read(state.downcast_ref().or_else(untyped).or_else(blocking))
         };
         core.send_to_task(name, Work::Read(Box::new(read)));
     } else {
@@ -216,13 +219,13 @@ impl Fleet {
         name: impl Into<String>,
         state: S,
     ) -> Result<Replicated<S>, StateError> {
-        self.register_blocking(name.into(), Blocking(state)).await
+        self.register_blocking(name.into(), Untyped(Blocking(state))).await
     }
 
     pub(crate) async fn register_blocking<S: Any>(
         &self,
         name: String,
-        state: impl TaskState,
+        state: impl ExternalState,
     ) -> Result<Replicated<S>, StateError> {
         // A simulation has no threads.
         let start = if matches!(self.handle.shared.clock, Clock::System) { in_thread } else { in_task };
@@ -239,20 +242,20 @@ impl Fleet {
         name: impl Into<String>,
         state: S,
     ) -> Result<Replicated<S>, StateError> {
-        self.register_task(name.into(), state, in_task).await
+        self.register_task(name.into(), Untyped(state), in_task).await
     }
 
     async fn register_task<S: Any>(
         &self,
         name: String,
-        state: impl TaskState,
+        state: impl ExternalState,
         start: fn(Task) -> io::Result<()>,
     ) -> Result<Replicated<S>, StateError> {
         let replicated = Replicated::new(self, name.clone());
         let ((sender, work), me, mailbox) =
             (mpsc::unbounded_channel(), Config::number(self.name()), Mailbox::clone(&self.handle));
         let (queue, finished) = WorkQueue::new(sender);
-        start(Box::pin(StateTask { name: name.clone(), me, state, work, finished, mailbox, failure: None }.run()))?;
+        start(Box::pin(StateTask { name: name.clone(), work, finished, mailbox, failure: None }.run(me, state)))?;
         let registered = self.call(move |core| {
             let is_new = core.services.register_apart(&name) && core.state_tasks.insert(name.clone(), queue).is_none();
             is_new.then(|| look(core, &name, |_: &S| ()))

@@ -1,140 +1,16 @@
 //! Replicated state with typed commands, replies and snapshots, and idempotency keys.
 
-use super::task::{Failure, Reply, TaskState, Work};
-use crate::codec::{
-    Schema, decode_lossless, decode_reply, encode, encode_any_format, encode_unchecked, mix, result, undecodable,
-};
-use crate::runtime::clock::Clock;
-use crate::{
-    Bytes, CodecError, Context, Fleet, Outcome, Refusal, Replicated, Request, RequestError, StateError, trace,
-};
-use serde::Serialize;
-use serde::de::DeserializeOwned;
+use super::task::Work;
+use crate::codec::{StateMachine, Typed, decode_reply, result, undecodable};
+use crate::{Bytes, Fleet, StateError, LimitKind, Outcome, Refusal, Replicated, Request, RequestError, trace};
 use std::any::Any;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
-use totem_core::services::{Check, Fingerprint, IdempotencyTable, KeyStatus, Report, RetainedKeys, Structure, Token};
+use totem_core::services::{KeyStatus, Token};
 
 /// How many commands with keys a member has in flight for one state. The rate limit sees only applied ones.
 const KEYS_IN_FLIGHT: usize = 256;
-
-/// A replicated state machine, for [`Fleet::state`]. Snapshots use serde, so all of its state must be serialized.
-///
-/// A member that cannot decode a command or snapshot, or would lose data in it, does not skip it: its state
-/// [stops](Refusal::Stopped), and it keeps the commands for a program that can.
-///
-/// While the state holds a value that serde cannot read back unchanged, members keep its commands instead of taking
-/// snapshots, and report [`Trouble::NoSnapshot`](crate::Trouble::NoSnapshot).
-pub trait StateMachine: Serialize + DeserializeOwned + Send + 'static {
-    /// The command type, usually an enum.
-    type Command: Serialize + DeserializeOwned;
-    /// The reply to a command. Use a `Result` if commands can fail.
-    type Reply: Serialize + DeserializeOwned;
-
-    /// Applies a command. It must be deterministic: no clock, random numbers, files, or order of a `HashMap`.
-    fn apply(&mut self, command: Self::Command, context: &Context) -> Self::Reply;
-
-    /// The [state version](crate::Config::state_version) that introduced a command. It is refused with
-    /// [`Refusal::Version`] until all members have that version.
-    fn since_version(_command: &Self::Command) -> u32 {
-        0
-    }
-
-    /// Whether a command deletes data. It is then accepted when the volumes are too full for other commands, which get
-    /// [`Refusal::Limit`].
-    fn frees_space(_command: &Self::Command) -> bool {
-        false
-    }
-
-    /// A number that is equal for equal states, and quick to get. Members compare it every few seconds while commands
-    /// come. Without one they compare a digest of everything that the state serializes.
-    fn checksum(&self) -> Option<u64> {
-        None
-    }
-}
-
-#[derive(Debug)]
-struct Machine<S> {
-    state: S,
-    keys: RetainedKeys,
-    clock: Clock,
-    /// The ordered digest and the schema of the replies since the last check.
-    replies: (u64, Schema),
-    /// The structure of the state when it was last hashed.
-    content: Structure,
-}
-
-impl<S> Machine<S> {
-    fn new(state: S, keys: RetainedKeys, clock: Clock) -> Self {
-        Machine { state, keys, clock, replies: Default::default(), content: Structure::default() }
-    }
-}
-
-impl<S: StateMachine> TaskState for Machine<S> {
-    async fn step(
-        &mut self,
-        command: Bytes,
-        context: &Context,
-        fingerprint: &mut Fingerprint,
-    ) -> Result<Reply, Failure> {
-        // The reply to a duplicate is not hashed again: another program may have recorded it.
-        let ((ordered, schema), mut digest) = (&mut self.replies, Default::default());
-        let applied = self.keys.apply(self.clock.now(), command, |command| {
-            let (reply, mut bytes) = (self.state.apply(decode_lossless(&command)?, context), Vec::new());
-            // The command has been applied, so the state continues. The sender gets `RequestError::Reply`.
-            _ = encode_any_format(&reply, &mut bytes);
-            // A reply that is written differently each time, as with a fresh nonce, is no evidence.
-            let [first, second] = [(); 2].map(|()| schema.digest(&reply).ok());
-            digest = first.filter(|_| first == second).unwrap_or_default();
-            Ok::<_, Failure>(bytes.into())
-        });
-        // Every member rejects this, whatever its types are, so the replicas stay equal.
-        let Ok(reply) = applied else { return Ok(Err("not a typed command".into())) };
-        *ordered = mix(*ordered, digest.ordered);
-        fingerprint.add(context, &Ok(Bytes::copy_from_slice(&digest.unordered.to_le_bytes())));
-        reply.map(Ok)
-    }
-
-    fn save(&self) -> Result<Bytes, CodecError> {
-        let mut bytes = self.keys.snapshot();
-        encode_any_format(&self.state, &mut bytes)?;
-        Ok(bytes.into_boxed_slice().into())
-    }
-
-    /// In directories of release 0.4.0, the stored commands apply to whatever the initial value reads back as.
-    fn save_initial(&self) -> Result<Bytes, CodecError> {
-        let unchecked = |_| Ok([self.keys.snapshot(), encode_unchecked(&self.state)?].concat().into());
-        self.save().or_else(unchecked)
-    }
-
-    fn load(&mut self, snapshot: Bytes) -> Result<(), Failure> {
-        let state = self.keys.restore(self.clock.now(), snapshot).map_err(undecodable::<S>)?;
-        *self = Machine::new(decode_lossless(&state)?, std::mem::take(&mut self.keys), self.clock.clone());
-        Ok(())
-    }
-
-    fn set_retention(&mut self, retention: Duration) {
-        self.keys.set_retention(retention);
-    }
-
-    fn expire_keys(&mut self) -> bool {
-        self.keys.expire(self.clock.now())
-    }
-
-    fn report(&mut self, check: Check, size: usize, fingerprint: &mut Fingerprint) -> Report {
-        let checksum = self.state.checksum();
-        let report = fingerprint.report_paced(check, size, checksum, || {
-            let mut schema = Schema::default();
-            let digest = schema.digest(&self.state).ok()?;
-            self.content = Structure::new(digest.ordered, &schema.layouts);
-            Some(digest.unordered)
-        });
-        let (ordered, schema) = std::mem::take(&mut self.replies);
-        let content = if checksum.is_some() { Structure::default() } else { self.content };
-        report.with_structure(Structure::new(ordered, &schema.layouts), content)
-    }
-}
 
 /// What becomes of a command with a key.
 enum Admission<'a> {
@@ -145,7 +21,7 @@ enum Admission<'a> {
 /// A handle to the local replica of a [`StateMachine`].
 #[derive(Debug)]
 pub struct TypedState<S> {
-    raw: Replicated<Machine<S>>,
+    raw: Replicated<Typed<S>>,
     in_flight: Arc<Semaphore>,
 }
 
@@ -182,9 +58,7 @@ impl<S: StateMachine> TypedState<S> {
     }
 
     async fn send(&self, key: Option<&[u8]>, command: &S::Command) -> Result<S::Reply, RequestError> {
-        let bytes = IdempotencyTable::command(key, &encode(command)?);
-        let request = Request::command(self.raw.name(), bytes).since_version(S::since_version(command));
-        let request = if S::frees_space(command) { request.frees_space() } else { request };
+        let request = Typed::<S>::request(self.raw.name(), key, command)?;
         let reply = match key {
             Some(key) => Box::pin(self.send_once(key, request)).await?,
             None => result(self.raw.fleet().request(request).await)?.1,
@@ -216,7 +90,10 @@ impl<S: StateMachine> TypedState<S> {
         let fleet = self.raw.fleet();
         // The rest of the time is left for the command, whose outcome would otherwise be unknown.
         let latest = deadline.saturating_sub(fleet.patience() / 4);
-        let overloaded = || Refusal::Limit { what: format!("too many new idempotency keys for '{}'", self.raw.name()) };
+        let overloaded = || Refusal::Limit {
+            kind: LimitKind::KeyRate,
+            what: format!("too many new idempotency keys for '{}'", self.raw.name()),
+        };
         let mut permit = self.in_flight.try_acquire().ok();
         loop {
             let Some((status, guard)) = self.look_up(key).await? else {
@@ -240,10 +117,10 @@ impl<S: StateMachine> TypedState<S> {
         let (name, key, (sender, status)) = (self.raw.name().to_owned(), key.to_vec(), oneshot::channel());
         self.raw.fleet().handle.submit(move |core| match core.services.ensure_running(&name) {
             Ok(()) if core.services.has_state() => {
-                let guard = core.services.key_guard(&name, &key);
+                let (guard, clock) = (core.services.key_guard(&name, &key), core.clock.clone());
                 let read = move |state: &mut dyn Any| {
-                    if let Some(Machine::<S> { keys, clock, .. }) = state.downcast_mut() {
-                        _ = sender.send(Some((keys.status(clock.now(), &key), guard)));
+                    if let Some(typed) = state.downcast_mut::<Typed<S>>() {
+                        _ = sender.send(Some((typed.key_status(clock.now(), &key), guard)));
                     }
                 };
                 core.send_to_task(&name, Work::Read(Box::new(read)));
@@ -263,7 +140,7 @@ impl<S: StateMachine> TypedState<S> {
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
     ) -> impl Future<Output = Option<T>> {
-        trace::read("read", async move { self.raw.read(|machine| read(&machine.state)).await })
+        trace::read("read", async move { self.raw.read(|typed| read(typed.state())).await })
     }
 
     /// A linearizable read: it sees every change committed before the call.
@@ -275,7 +152,7 @@ impl<S: StateMachine> TypedState<S> {
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
     ) -> impl Future<Output = Result<T, Refusal>> {
-        trace::query("read_current", async move { self.raw.read_current(|machine| read(&machine.state)).await })
+        trace::query("read_current", async move { self.raw.read_current(|typed| read(typed.state())).await })
     }
 }
 
@@ -297,8 +174,7 @@ impl Fleet {
         initial: S,
     ) -> impl Future<Output = Result<TypedState<S>, StateError>> {
         trace::plain("state", async move {
-            let machine = Machine::new(initial, RetainedKeys::default(), self.handle.shared.clock.clone());
-            let raw = self.register_blocking(format!("typed/{name}"), machine).await?;
+            let raw = self.register_blocking(format!("typed/{name}"), Typed::new(initial)).await?;
             Ok(TypedState { raw, in_flight: Arc::new(Semaphore::new(KEYS_IN_FLIGHT)) })
         })
     }

@@ -7,7 +7,7 @@ use crate::{BackupError, Config};
 use harness_file::faults::{Call, observe};
 use std::rc::Rc;
 use totem_core::member::{self, Member};
-use totem_core::services::{self, Backup, Batch, Ensemble, Identity, Output, Recovery, Request, Services, Told};
+use totem_core::services::{self, Backup, Batch, Identity, Output, RawEnsemble, Request, Services, Told};
 use totem_core::wire::NodeId;
 
 const NODE: NodeId = NodeId(1);
@@ -15,7 +15,7 @@ const NAME: &str = "test";
 
 fn settings() -> services::Config {
     let mut config = services::Config::new([NODE]);
-    (config.durable, config.recovery, config.log) = (true, Recovery::Remember, 150);
+    config.log = 150;
     config
 }
 
@@ -24,7 +24,7 @@ fn workload() -> (Vec<(Write, Commit)>, Vec<Backup>) {
     let (mut now, mut writes, mut backups) = (Duration::ZERO, Vec::new(), Vec::new());
     let ring = member::Config::for_nodes(&[NODE]).without_quorum();
     let member = Member::new(ring, member::Identity::new(NODE, 1), now).unwrap();
-    let mut one = Ensemble::new(member, settings(), Identity::new(NODE, 1).with_commit(None), now).unwrap();
+    let mut one = RawEnsemble::new(member, settings(), Identity::new(NODE, 1).with_commit(None), now).unwrap();
     for key in ["a", "b", "c", "d"] {
         one.request(now, Request::write(Batch::new().put(key, "value")));
         for _ in 0..50 {

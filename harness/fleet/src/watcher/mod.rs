@@ -25,7 +25,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Starts a read-only member.
 pub(super) fn open(config: &Config) -> Result<Handle, JoinError> {
-    let mut settings = crate::services_config(config);
+    let mut settings = crate::services_config(config).in_memory();
     (settings.read_only, settings.recall) = (true, 0);
     let identity = services::Identity::new(Config::number(&config.name), 0);
     let mut services = Services::new(settings, identity, clock::now())

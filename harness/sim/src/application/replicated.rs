@@ -11,7 +11,7 @@ use std::time::Duration;
 use totem_core::config::Timers;
 use totem_core::member::{self, LinkIx, Member};
 use totem_core::ring;
-use totem_core::services::{Config, Ensemble, Identity, Outcome, Output, Request, RequestId, Services, Told};
+use totem_core::services::{Config, Identity, Outcome, Output, RawEnsemble, Request, RequestId, Services, Told};
 use totem_core::wire::NodeId;
 
 /// Makes a state.
@@ -53,7 +53,7 @@ pub(crate) enum Replicated {
 /// The copies of a node, and the state of their ring on its disk.
 #[derive(Default)]
 pub(crate) struct Copies {
-    ensemble: Option<Box<Ensemble>>,
+    ensemble: Option<Box<RawEnsemble>>,
     ring_sequence: u64,
     /// Commands that wait for their answers.
     asked: BTreeMap<RequestId, usize>,
@@ -63,7 +63,7 @@ pub(crate) struct Copies {
 
 impl Copies {
     pub(crate) fn services(&self) -> Option<&Services> {
-        self.ensemble.as_deref().map(Ensemble::services)
+        self.ensemble.as_deref().map(RawEnsemble::services)
     }
 }
 
@@ -99,7 +99,8 @@ impl Simulation {
         let mut member = Member::new(config.without_quorum(), identity, now).expect("these nodes and timers work");
         member.rely_on_storage();
         let run = Identity::new(id(at), u64::from(host.boot));
-        let mut ensemble = Ensemble::new(member, Config::new(nodes), run, now).expect("these voters work");
+        let mut ensemble =
+            RawEnsemble::new(member, Config::new(nodes).in_memory(), run, now).expect("these voters work");
         let states = &self.builder.states;
         ensemble.with_services(now, |services| states.iter().for_each(|state| (state.register.0)(services)));
         let ring_sequence = host.copies.ring_sequence;

@@ -18,6 +18,7 @@ pub(super) use queues::{Queues, UNSEEN};
 pub(super) use sessions::{Answer, Arrival, LeaseWait, SessionState, Verdict};
 pub(super) use timers::{Due, Timers};
 
+use super::VoterFault;
 use super::bounds;
 use super::codec::{Wire, wire};
 use super::copies::States;
@@ -371,13 +372,12 @@ impl Ledger {
     /// One voter more or less. The sender must know of the change before it, and those who have the state must be a
     /// majority of the new voters too: so any two majorities, before and after, share a member that knows. [SV-12.8]
     fn vote(&mut self, at: Position, node: NodeId, votes: bool, after: Position) -> Result<(), Refusal> {
-        let refuse = |reason: &str| Err(Refusal::Voters { reason: reason.to_owned() });
         if self.voters.contains(&node) == votes {
             return Ok(());
         }
         // Majorities of two sets are sure to intersect if the sets differ by one voter, so changes must not overlap.
         if after != self.voters_changed {
-            return refuse("another change was made meanwhile");
+            return Err(VoterFault::Concurrent.into());
         }
         let mut voters = self.voters.clone();
         if votes {
@@ -386,10 +386,10 @@ impl Ledger {
             voters.remove(&node);
         }
         if node.0 == 0 || voters.is_empty() {
-            return refuse("no voters would remain");
+            return Err(VoterFault::LastVoter.into());
         }
         if !majority(&voters, &self.ready) {
-            return refuse("too few of the new voters are here and have the state");
+            return Err(VoterFault::TooFewPresent.into());
         }
         (self.voters, self.voters_changed) = (voters, at);
         Ok(())

@@ -10,7 +10,7 @@ use testnet::{Driver, Path, ms};
 use totem_core::config::{Config, Host, Mode};
 use totem_core::link::{Knet, Settings};
 use totem_core::member::{self, Identity, LinkIx, Member, NodeList, Signs};
-use totem_core::services::{self, Ensemble, Timing};
+use totem_core::services::{self, RawEnsemble, Timing};
 use totem_core::wire::NodeId;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -142,10 +142,10 @@ impl World {
         signs.priority = (self.router.preferred == Some(at)).into();
         member.heed(signs);
         let process = if setup.purpose == Use::Fleet {
-            let mut config = services::Config::new((0..setup.nodes).map(id).collect::<Vec<_>>());
-            (config.timing, config.short_way, config.recovery) = (timing, true, services::Recovery::Present);
+            let mut config = services::Config::new((0..setup.nodes).map(id).collect::<Vec<_>>()).in_memory();
+            (config.timing, config.short_way) = (timing, true);
             Process::Fleet(
-                Ensemble::new(member, config, services::Identity::new(id(at), ring_sequence), now).unwrap().into(),
+                RawEnsemble::new(member, config, services::Identity::new(id(at), ring_sequence), now).unwrap().into(),
             )
         } else {
             Process::Bare(member.into())

@@ -48,7 +48,7 @@ fn digest(services: &Services) -> u64 {
 
 impl Reads {
     pub(crate) fn start(&mut self, node: usize, services: &mut Services) {
-        let mut config = Config::new(services.voters());
+        let mut config = Config::new(services.voters()).in_memory();
         config.read_only = true;
         let mut mirror = Services::new(config, Identity::new(NodeId(99), 1), Duration::ZERO).unwrap();
         mirror.register("journal", Journal::default()).unwrap();

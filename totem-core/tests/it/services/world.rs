@@ -11,7 +11,7 @@ use testnet::{Driver, LinkProfile, Network, ms};
 use totem_core::config::Timers;
 use totem_core::member::{self, LinkIx, Member};
 use totem_core::ring;
-use totem_core::services::{Config, Ensemble, Event, Identity, Output, Request, RequestId, Services, Told};
+use totem_core::services::{Config, Event, Identity, Output, RawEnsemble, Request, RequestId, Services, Told};
 use totem_core::wire::NodeId;
 
 pub(crate) fn id(i: usize) -> NodeId {
@@ -47,7 +47,7 @@ impl Clock {
 
 #[derive(Default)]
 pub(crate) struct Machine {
-    pub(crate) process: Option<Ensemble>,
+    pub(crate) process: Option<RawEnsemble>,
     pub(crate) clock: Clock,
     pub(crate) disk: Disk,
     /// The driver read its clock, was stopped, and goes on with what it read.
@@ -82,7 +82,7 @@ pub(crate) struct World {
 /// How often each thing was done.
 pub(crate) type Tally = BTreeMap<&'static str, u64>;
 
-fn count(tally: &mut Tally, process: &Ensemble) {
+fn count(tally: &mut Tally, process: &RawEnsemble) {
     let way = process.member().short_way().unwrap_or_default();
     let counts = [
         ("terms", way.terms),
@@ -103,8 +103,8 @@ impl World {
         let ids: Vec<_> = (0..nodes).map(id).collect();
         let timers = Timers::with(&[("token", 1000), ("seqno_unchanged_const", 3)], nodes);
         let member = member::Config { ring: ring::Config::derive(timers.clone()), ..member::Config::for_nodes(&ids) };
-        let mut config = Config::new(ids);
-        (config.short_way, config.recovery) = (true, totem_core::services::Recovery::Present);
+        let mut config = Config::new(ids).in_memory();
+        config.short_way = true;
         adjust(&mut config, &timers);
         let machines = (0..nodes).map(|_| {
             let drift = [-drift, drift, net.rng.random_range(-drift..=drift)][net.rng.random_range(0..3)];
@@ -152,7 +152,7 @@ impl World {
         identity.nonce = self.net.seed;
         let mut config = self.config.clone();
         config.short_way &= !machine.ring_only;
-        let mut ensemble = Ensemble::new(member, config, identity, now).unwrap();
+        let mut ensemble = RawEnsemble::new(member, config, identity, now).unwrap();
         ensemble.with_services(now, Checker::equip);
         if let Some(capacity) = machine.disk.capacity {
             ensemble.with_services(now, |services| services.handle_capacity(now, capacity as u64));
@@ -237,7 +237,7 @@ impl World {
     }
 
     pub(crate) fn services(&self, i: usize) -> Option<&Services> {
-        self.machines[i].process.as_ref().map(Ensemble::services)
+        self.machines[i].process.as_ref().map(RawEnsemble::services)
     }
 
     /// Whom a node takes for the leader of the fast path.
@@ -352,7 +352,7 @@ impl Driver for World {
     }
 
     fn drain(&mut self, i: usize) {
-        while let Some(told) = self.machines[i].process.as_mut().and_then(Ensemble::poll_output) {
+        while let Some(told) = self.machines[i].process.as_mut().and_then(RawEnsemble::poll_output) {
             match told {
                 Told::Member(member::Output::PersistRingSequence(seq)) => self.machines[i].disk.ring_sequence = seq,
                 Told::Member(member::Output::Transmit { to, datagram, .. }) => {
@@ -393,7 +393,7 @@ impl Driver for World {
     }
 
     fn describe(&self) -> String {
-        let state = |process: &Ensemble| {
+        let state = |process: &RawEnsemble| {
             let (services, members) = (process.services(), process.member().status().ring.members.len());
             (services.is_primary(), services.position(), services.session(), members)
         };

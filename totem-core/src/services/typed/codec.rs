@@ -37,13 +37,15 @@ mod writer;
 
 pub(super) use digest::{Schema, mix};
 
-use super::{Bytes, NotDone, Outcome, Position, Refusal};
+use crate::services::{NotDone, Outcome, Position, Refusal};
+use bytes::Bytes;
 use ciborium::de::from_reader_with_buffer;
 use serde::Serialize;
 use serde::de::value::Error;
 use serde::de::{DeserializeOwned, Error as _};
 use std::any::type_name;
 use std::collections::BTreeSet;
+use std::fmt;
 use tokens::Tokens;
 use writer::Writer;
 
@@ -117,16 +119,31 @@ impl From<NotDone> for RequestError {
     fn from(error: NotDone) -> Self {
         match error {
             NotDone::Refused(refusal) => Self::Refused(refusal),
-            _ => Self::Unknown,
+            NotDone::Unknown => Self::Unknown,
         }
     }
 }
 
-pub(super) fn result(outcome: Outcome) -> Result<(Position, Bytes), RequestError> {
+/// The same as `Display`, because this is what `main` prints for a returned error.
+impl fmt::Debug for CodecError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+/// The same as `Display`, as for [`CodecError`].
+impl fmt::Debug for RequestError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+/// The position and the reply of a request that is done.
+pub fn result(outcome: Outcome) -> Result<(Position, Bytes), RequestError> {
     match outcome {
         Outcome::Done { at, reply } => Ok((at, reply)),
         Outcome::Refused(refusal) => Err(refusal.into()),
-        _ => Err(RequestError::Unknown),
+        Outcome::Unknown => Err(RequestError::Unknown),
     }
 }
 
@@ -198,14 +215,14 @@ fn append<T: Serialize + DeserializeOwned>(value: &T, formats: &[Format], out: &
 }
 
 /// Encodes a map value, job or command.
-pub(super) fn encode<T: Serialize + DeserializeOwned>(value: &T) -> Result<Bytes, CodecError> {
+pub fn encode<T: Serialize + DeserializeOwned>(value: &T) -> Result<Bytes, CodecError> {
     let mut bytes = Vec::new();
     append(value, &[Format::Long], &mut bytes).map_err(unencodable::<T>)?;
     Ok(bytes.into())
 }
 
 /// Encodes a value in format 1 without reading it back.
-pub(super) fn encode_unchecked<T: Serialize>(value: &T) -> Result<Vec<u8>, CodecError> {
+pub fn encode_unchecked<T: Serialize>(value: &T) -> Result<Vec<u8>, CodecError> {
     let (mut schema, mut bytes) = (Schema::default(), vec![1]);
     schema.digest(value).map_err(unencodable::<T>)?;
     with_stack(schema.depth, || Format::One.write(value, &mut bytes)).map_err(unencodable::<T>)?;
@@ -221,12 +238,13 @@ pub(super) fn encode_any_format<T: Serialize + DeserializeOwned>(
 }
 
 /// Decodes a map value or job.
-pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
+pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
     let item = bytes.strip_prefix(&[1]).ok_or_else(|| undecodable::<T>("it is not a typed value"))?;
     Format::Long.read(item).map_err(undecodable::<T>)
 }
 
-pub(super) fn decode_reply<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
+/// Decodes the reply to a command.
+pub fn decode_reply<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
     if bytes.is_empty() {
         return Err(unencodable::<T>("it does not survive a round trip; check its serde attributes"));
     }
@@ -289,6 +307,7 @@ fn unencodable<T>(reason: impl ToString) -> CodecError {
     CodecError::Encode { type_name: type_name::<T>(), reason: reason.to_string() }
 }
 
-pub(super) fn undecodable<T>(reason: impl ToString) -> CodecError {
+/// The error for bytes that are no `T`.
+pub fn undecodable<T>(reason: impl ToString) -> CodecError {
     CodecError::Decode { type_name: type_name::<T>(), reason: reason.to_string() }
 }

@@ -1,8 +1,10 @@
 //! A member of a ring and its services as one machine.
 
+use super::replica::link;
 use super::{Config, ConfigError, Identity, Output, Request, RequestId, Services};
 use crate::config::CsError;
 use crate::member::{self, LinkIx, Member};
+use crate::wire::NodeId;
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -31,30 +33,79 @@ pub enum StartError {
     Group(CsError),
 }
 
-/// A [`Member`] and its [`Services`], wired together behind one interface.
-pub struct Ensemble {
-    member: Member,
-    services: Services,
+/// What a member has stored, and what tells this start from its others.
+#[derive(Clone, Debug)]
+pub struct Start {
+    /// The member.
+    pub node: NodeId,
+    /// A random number.
+    pub entropy: u64,
+    /// The last ring sequence that was stored; 0 at the first start.
+    pub ring_sequence: u64,
+    /// The file that [`Output::Persist`] has written.
+    pub state: Bytes,
+    /// The last [commit record](Services::commit), and the [location](super::Commit::encode) of its file now.
+    pub commit: Option<(Bytes, u64)>,
+}
+
+/// A [`Member`] and its [`Services`], wired together, with bytes for commands and the outputs of both.
+///
+/// It is the layer beneath [`Ensemble`](super::Ensemble) and fleets, for a driver with its own links and files.
+pub struct RawEnsemble {
+    pub(super) member: Member,
+    pub(super) services: Services,
     outputs: VecDeque<Told>,
 }
 
-impl std::fmt::Debug for Ensemble {
+impl std::fmt::Debug for RawEnsemble {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Ensemble").field("services", &self.services).finish_non_exhaustive()
+        f.debug_struct("RawEnsemble").field("services", &self.services).finish_non_exhaustive()
     }
 }
 
-impl Ensemble {
-    /// Puts services beside a member that has just been made.
+impl RawEnsemble {
+    /// Recovers the services, and then has `ring` make their member, whose peers may be in the stored state. The
+    /// member [reserves](Member::keep_stock) its ring sequences. Its first outputs come after the first input.
+    ///
+    /// # Errors
+    /// The configuration cannot work, the stored state cannot be read, or `ring` fails.
+    pub fn open<E: From<StartError>>(
+        config: Config,
+        start: Start,
+        now: Duration,
+        ring: impl FnOnce(&mut Services, member::Identity) -> Result<Member, E>,
+    ) -> Result<Self, E> {
+        let Start { node, entropy, ring_sequence, state, commit } = start;
+        // Every start reserves higher sequences before it is heard, so this differs even if `entropy` does not.
+        let run = link(entropy.into(), &ring_sequence.to_le_bytes()) as u64;
+        let identity = Identity::new(node, run).with_stored(state).with_commit(commit);
+        let mut services = Services::new(config, identity, now).map_err(StartError::Config)?;
+        let identity = member::Identity { ring_sequence, ..member::Identity::new(node, entropy) };
+        let mut member = ring(&mut services, identity)?;
+        member.keep_stock(ring_sequence, ring_sequence);
+        Ok(Self::join(member, services)?)
+    }
+
+    /// Puts services beside a member that has just been made. The caller answers for the identities of both.
     ///
     /// # Errors
     /// If the configuration cannot work.
-    pub fn new(mut member: Member, config: Config, identity: Identity, now: Duration) -> Result<Self, StartError> {
-        let mut services = Services::new(config, identity, now)?;
-        services.join(&mut member).map_err(StartError::Group)?;
-        let mut ensemble = Self { member, services, outputs: VecDeque::new() };
+    pub fn new(member: Member, config: Config, identity: Identity, now: Duration) -> Result<Self, StartError> {
+        let mut ensemble = Self::join(member, Services::new(config, identity, now)?)?;
         ensemble.settle(now);
         Ok(ensemble)
+    }
+
+    fn join(mut member: Member, mut services: Services) -> Result<Self, StartError> {
+        services.join(&mut member).map_err(StartError::Group)?;
+        Ok(Self { member, services, outputs: VecDeque::new() })
+    }
+
+    /// Splits what [`open`](Self::open) has returned, for a driver that serves the ring on a second thread while the
+    /// services are busy.
+    pub fn into_parts(self) -> (Member, Services) {
+        debug_assert!(self.outputs.is_empty(), "outputs are lost");
+        (self.member, self.services)
     }
 
     /// As [`Member::handle_datagram`].
@@ -114,7 +165,7 @@ impl Ensemble {
     }
 
     /// Passes messages between the two until both are drained.
-    fn settle(&mut self, now: Duration) {
+    pub(super) fn settle(&mut self, now: Duration) {
         loop {
             while let Some(output) = self.member.poll_output() {
                 self.services.handle_output(now, &output);
