@@ -58,7 +58,7 @@ mod topology;
 
 pub use device::{Source, Targets};
 pub use message::{ActionOffer, DeviceOffer, FenceResult, Message, OperationId, OperationState, Order, Record};
-pub use parameters::{HostsError, check_hosts};
+pub use parameters::{HostsError, check_hosts, host_map};
 pub use reach::{Addressing, Assignment, DeviceError, assignment};
 pub use request::{Destination, Output, Request, Verdict};
 pub use tools::Found;

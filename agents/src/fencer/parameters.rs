@@ -53,8 +53,8 @@ pub(super) fn names_hosts(parameters: &Parameters) -> bool {
     ["pcmk_host_list", "pcmk_host_map"].iter().any(|name| parameters.get(*name).is_some_and(|it| !it.trim().is_empty()))
 }
 
-/// The valid pairs of a map.
-pub(super) fn host_map(text: &str) -> Vec<(String, String)> {
+/// The valid pairs of a `pcmk_host_map`: each node with its ports, which commas separate.
+pub fn host_map(text: &str) -> Vec<(String, String)> {
     pairs(text).flatten().collect()
 }
 

@@ -192,6 +192,8 @@ fn faults_of_levels_devices_and_patterns_are_named() {
         ("primitive far ocf:pacemaker:remote;primitive b stonith:fence_virsh params plug=far".to_owned(), ""),
         ("primitive b stonith:fence_apc params pcmk_host_map='n1:1, 2'".to_owned(), "'2' in pcmk_host_map"),
         ("primitive b stonith:fence_apc params pcmk_host_map='n1:1 n1:2'".to_owned(), "has n1 twice"),
+        ("primitive b stonith:fence_apc params pcmk_host_map='n1:1,2 N2:2'".to_owned(), "port 2 to both n1 and n2"),
+        ("primitive b stonith:fence_apc params pcmk_host_map='n1:1 n1.example.com:1 n2:2'".to_owned(), ""),
         ("primitive b stonith:fence_apc params pcmk_host_list=*".to_owned(), "'*' in pcmk_host_list"),
         ("primitive b stonith:fence_apc params pcmk_delay_max=long".to_owned(), "not valid for pcmk_delay_max"),
         ("location l /!^db[/ -inf: n1".to_owned(), "rsc-pattern '!^db['"),
@@ -203,6 +205,16 @@ fn faults_of_levels_devices_and_patterns_are_named() {
     }
     let named = ambiguous_patterns(&cib(r"location a '/^db\d/' -inf: n1;location b '/^db\w/' -inf: n1"));
     assert!(named.len() == 1 && named[0].starts_with(r"a: rsc-pattern '^db\d': '\d'"), "{named:?}");
+}
+
+#[test]
+fn a_new_level_for_an_unknown_node_is_refused_while_a_known_node_has_none() {
+    let with = |levels: &str| cib(&format!("{POWER};fencing_topology {levels}"));
+    let (none, misspelt) = (cib(POWER), with("n1: power m2: power n3: power"));
+    let faults = Fault::added(&none, &misspelt);
+    assert!(faults.len() == 1 && faults[0].problem.contains("m2, which is not a node, and no level names n2"));
+    assert_eq!(Fault::added(&none, &with("n1: power N2: power n3: power n4: power")), []);
+    assert_eq!(Fault::added(&misspelt, &with("m2: power")), []);
 }
 
 #[test]

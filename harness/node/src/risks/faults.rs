@@ -35,6 +35,7 @@ impl Fault {
             let stored = BTreeSet::from_iter(Fault::all(before).into_iter().map(|it| (it.id, it.problem)));
             faults.retain(|it| !stored.contains(&(it.id.clone(), it.problem.clone())));
         }
+        faults.extend(super::fencing::added_for_unknown_node(before, after));
         faults
     }
 

@@ -4,12 +4,12 @@ use super::Fault;
 use crate::cib::fencing::{
     Primitive, Topology, check_parameter, instance_attributes, level, level_elements, primitives,
 };
-use agents::fencer::{Addressing, Assignment, Level, LevelError, LevelTarget, WATCHDOG_DEVICE, assignment};
+use agents::fencer::{Addressing, Assignment, Level, LevelError, LevelTarget, WATCHDOG_DEVICE, assignment, host_map};
 use agents::standard::Parameters;
 use cib_core::rules::Rules;
 use cib_core::xml::Document;
 use harness_pattern::{Case, Pattern};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Says what the meta-data of an agent declares, if that is at hand.
 type Known<'k> = &'k dyn Fn(&str) -> Option<Addressing>;
@@ -54,8 +54,54 @@ pub(super) fn faults(cib: &Document) -> Vec<Fault> {
     for device in &devices {
         faults.extend(device.pairs.iter().filter_map(judge_parameter).map(|found| fault(device.id, found)));
         faults.extend(without_target(device, &topology, &|_| None));
+        faults.extend(shared_port(device, &topology));
     }
     faults
+}
+
+/// Two nodes on one port are more likely a typing error than one power supply, and the agent reports success for both.
+fn shared_port(device: &Device<'_>, topology: &Topology) -> Option<Fault> {
+    let maps = device.pairs.iter().filter(|(name, _)| name == "pcmk_host_map");
+    let (port, first, second) = maps.map(|(_, map)| host_map(map)).find_map(|map| {
+        let known = map.iter().filter_map(|(name, ports)| Some((node_named(topology, name)?, ports)));
+        let mut owners = BTreeMap::new();
+        known.flat_map(|(node, ports)| ports.split(',').map(move |port| (port, node))).find_map(|(port, node)| {
+            Some((port.to_owned(), owners.insert(port, node).filter(|first| *first != node)?, node))
+        })
+    })?;
+    let problem = format!(
+        "pcmk_host_map gives the port {port} to both {first} and {second}. Correct it, or if that port does switch \
+         both, make a device for each"
+    );
+    Some(fault(device.id, (problem, "a node may count as fenced while it runs")))
+}
+
+fn node_named<'t>(topology: &'t Topology, name: &str) -> Option<&'t str> {
+    topology.nodes.keys().map(String::as_str).find(|node| node.eq_ignore_ascii_case(name))
+}
+
+/// The levels that a change adds for an unknown node, while a known one has none. If the name is misspelt, any one
+/// device would count as enough for that node. Levels may outlast their node, so one that is stored is no fault.
+pub(super) fn added_for_unknown_node(before: &Document, after: &Document) -> Vec<Fault> {
+    let named = |cib| level_elements(cib).filter_map(move |it| Some((cib.id(it), cib.attr(it, "target")?)));
+    let mut added = Vec::from_iter(named(after));
+    if added.is_empty() {
+        return Vec::new();
+    }
+    let targets = |levels: &[(_, &str)]| BTreeSet::from_iter(levels.iter().map(|(_, name)| name.to_ascii_lowercase()));
+    let (topology, all, stored) = (Topology::of(after), targets(&added), targets(&Vec::from_iter(named(before))));
+    let Some(without) = topology.nodes.keys().find(|node| !all.contains(&node.to_ascii_lowercase())) else {
+        return Vec::new();
+    };
+    added.retain(|(_, name)| !stored.contains(&name.to_ascii_lowercase()) && node_named(&topology, name).is_none());
+    let unknown = added.into_iter().map(|(id, name)| {
+        let problem = format!(
+            "the fencing level is for {name}, which is not a node, and no level names {without}. Correct the name, or \
+             add that node first"
+        );
+        fault(id.unwrap_or("fencing-level"), (problem, "the level is not used"))
+    });
+    unknown.collect()
 }
 
 /// The devices to which a change leaves no target. `known` is asked only if the change concerns fencing.
