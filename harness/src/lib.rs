@@ -96,4 +96,6 @@ mod pages {
     mod fleet_operations {}
     #[doc = include_str!("../../docs/libraries.md")]
     mod libraries {}
+    #[doc = include_str!("../../docs/replication.md")]
+    mod replication {}
 }

@@ -29,8 +29,9 @@
 //! | [`Identity`] | which of them this one is, and the number that it stored in its previous incarnation |
 //! | [`Output`] | what to send, what to store, and what has happened, in order |
 //!
-//! [`services`] has leaders, locks, queues and replicated state on top of a member, [`link`] redundant and encrypted
-//! links below it. [`ring::Ring`] is order and membership alone. `docs/differences.md` in the repository lists
+//! **To replicate a state machine, use [`Ensemble`]**, which is to Totem what `RawNode` is to Raft. The feature
+//! `testing` has a seeded network for both. [`services`] has the layers in between, and [`link`] redundant and encrypted
+//! links below a member. [`ring::Ring`] is order and membership alone. `docs/differences.md` in the repository lists
 //! what differs from Corosync, and why.
 //!
 //! The feature `serde` covers configuration, status and outputs. Keys are never written.
