@@ -195,7 +195,6 @@ pub use totem_core::services::{
 pub use trace::{CallSite, Trace};
 
 use config::discovery::InitialAddresses;
-use config::member_list::Roster;
 use config::ring_config::Plan;
 #[cfg(feature = "placement")]
 use harness_drive::node::StartError;
@@ -203,6 +202,7 @@ use harness_drive::ring::RingError;
 use harness_drive::transport::Transport;
 use runtime::coop::cooperative;
 use runtime::engine::{Core, Handle, Startup};
+use runtime::ensemble::{Attachment, open_ensemble};
 use runtime::event_loop::Engine;
 use runtime::{clock, ring};
 use status::telemetry::spanned;
@@ -218,9 +218,9 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use store::{Found, Store};
 use thiserror::Error;
 use tokio::sync::oneshot;
-use totem_core::link::{Knet, Settings};
-use totem_core::member::{self, Member, NodeList, STOCK};
-use totem_core::services::{self, Recovery, Timing, typed as codec};
+use totem_core::link::Settings;
+use totem_core::member::STOCK;
+use totem_core::services::{self, Timing, typed as codec};
 use totem_core::wire::NodeId;
 
 /// How long the first requests wait for the fleet to form.
@@ -384,14 +384,14 @@ impl Fleet {
 }
 
 fn open(config: &Config, home: InitialAddresses) -> Result<Handle, JoinError> {
-    let mut plan = Plan::at(config, home.addresses)?;
+    let plan = Plan::at(config, home.addresses)?;
     let node = NodeId(plan.engine.local_node().id);
-    let start = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let run = u64::try_from(start.as_nanos()).unwrap_or(u64::MAX);
+    let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     // Start at the wall clock, so that fencing tokens increase even if all state was lost: no fleet forms a thousand
     // rings per second. [SV-13.1]
-    let least = u64::try_from(start.as_millis()).unwrap_or_default();
+    let least = u64::try_from(since_epoch.as_millis()).unwrap_or_default();
     let (store, found, reserved) = match &config.state_dir {
+        // There is nothing to persist, so all sequence numbers count as reserved.
         None => (None, Found { ring: least, ..Found::default() }, u64::MAX),
         Some(path) => {
             let (store, mut found) = Store::open(path, &config.cluster)?;
@@ -402,20 +402,15 @@ fn open(config: &Config, home: InitialAddresses) -> Result<Handle, JoinError> {
         }
     };
     let now = clock::now();
-    let mut identity = services::Identity::new(node, run).with_stored(found.state.into()).with_commit(found.commit);
-    identity.nonce = RandomState::new().hash_one(run);
-    let (mut services, roster) = recover(config, &mut plan, identity, store.is_some(), now)?;
+    let (entropy, state) = (RandomState::new().hash_one(since_epoch), found.state.into());
+    let start = services::Start { node, entropy, ring_sequence: found.ring, state, commit: found.commit };
+    let (member, mut services, roster, (transport, listener)) =
+        open_ensemble(config, plan, start, store.is_some(), now, |plan, roster| {
+            let (transport, links, listener) = listen(config, plan, roster.own(), home.listener)?;
+            let (buffer_size, process_id) = (transport.receive_room(), std::process::id());
+            Ok((Attachment { links, buffer_size, process_id, reserved }, (transport, listener)))
+        })?;
     store.iter().filter_map(Store::capacity).for_each(|bytes| services.handle_capacity(now, bytes));
-
-    let (transport, links, listener) = listen(config, &plan, roster.own(), home.listener)?;
-    let identity = member::Identity {
-        ring_sequence: found.ring,
-        process_id: std::process::id(),
-        ..member::Identity::new(node, run)
-    };
-    let mut member = create_member(plan, links, transport.receive_room(), identity, &mut services, now)?;
-    // Without a state directory there is nothing to persist, so all sequence numbers count as reserved.
-    member.keep_stock(found.ring, reserved);
     let (core, shared) = Core::new(services, roster, clock::Clock::System);
     let holders = shared.clone();
     let on_visit = Box::new(move |visit| holders.renew_lease(visit));
@@ -471,52 +466,4 @@ fn services_config(config: &Config) -> services::Config {
     (settings.patience, settings.check_interval) = (config.request_timeout, Some(CHECK_INTERVAL));
     settings.state_version = config.state_version;
     settings
-}
-
-/// Recovers the services and the member list from stored state, and updates `plan` with the stored members.
-fn recover(
-    config: &Config,
-    plan: &mut Plan,
-    identity: services::Identity,
-    durable: bool,
-    now: Duration,
-) -> Result<(Services, Roster), JoinError> {
-    let mut settings = services_config(config);
-    (settings.durable, settings.short_way) = (durable, true);
-    settings.recovery = if durable { Recovery::Remember } else { Recovery::Present };
-    let mut services = Services::new(settings, identity, now)
-        .map_err(|error| JoinError::Unreadable { file: config.state_file(store::STATE), error })?;
-    let roster = Roster::new(config, plan.addresses.clone(), &services)?;
-    services.watch(Roster::prefix(), None);
-    if let Ok(remembered) = roster.plan() {
-        *plan = remembered;
-    }
-    Ok((services, roster))
-}
-
-/// Creates the ring member, for sockets with a receive buffer of `buffer_size` bytes.
-fn create_member(
-    plan: Plan,
-    links: Option<Settings>,
-    buffer_size: usize,
-    identity: member::Identity,
-    services: &mut Services,
-    now: Duration,
-) -> Result<Member, ConfigError> {
-    let wrong = |error: &dyn fmt::Display| ConfigError::Engine(error.to_string());
-    let list = NodeList::of(&plan.engine, &plan.ports);
-    let mut ring = member::Config::of(&plan.engine, None).without_quorum();
-    ring.ring = ring.ring.within_room(buffer_size);
-    let member = match links {
-        None => Member::new(ring, identity, now),
-        Some(links) => Member::over_links(ring, identity, Knet::with_ports(links, plan.ports, now), now),
-    };
-    let mut member = member.map_err(|error| wrong(&error))?;
-    member.set_receive_room(buffer_size);
-    member.introduce(list);
-    member.with_links(now, Knet::follow_ports);
-    member.with_links(now, Knet::detect_black_holes);
-    member.diagnose_links();
-    services.join(&mut member).map_err(|error| wrong(&format!("the group of the services: {error:?}")))?;
-    Ok(member)
 }

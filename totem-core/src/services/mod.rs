@@ -153,7 +153,7 @@ pub use output::{Entry, Event, Holder, Output, Participant, Primary, Standing, T
 pub use raw_ensemble::{RawEnsemble, Start, StartError, Told};
 pub use request::{Batch, NotDone, Outcome, Refusal, Request};
 pub use retention::{KeyStatus, RetainedKeys};
-pub use runner::{ExternalState, Progress, Runner, RunError};
+pub use runner::{ExternalState, Progress, RunError, Runner};
 pub use scaling::BootstrapRule;
 pub use shards::Sharding;
 pub use state::{Context, Snapshot, State};

@@ -68,22 +68,26 @@ impl RawEnsemble {
     /// member [reserves](Member::keep_stock) its ring sequences. Its first outputs come after the first input.
     ///
     /// # Errors
-    /// The configuration cannot work, the stored state cannot be read, or `ring` fails.
-    pub fn open<E: From<StartError>>(
+    /// The configuration cannot work, or the stored state cannot be read. The inner error is that of `ring`.
+    pub fn open<E>(
         config: Config,
         start: Start,
         now: Duration,
         ring: impl FnOnce(&mut Services, member::Identity) -> Result<Member, E>,
-    ) -> Result<Self, E> {
+    ) -> Result<Result<Self, E>, StartError> {
         let Start { node, entropy, ring_sequence, state, commit } = start;
         // Every start reserves higher sequences before it is heard, so this differs even if `entropy` does not.
         let run = link(entropy.into(), &ring_sequence.to_le_bytes()) as u64;
         let identity = Identity::new(node, run).with_stored(state).with_commit(commit);
-        let mut services = Services::new(config, identity, now).map_err(StartError::Config)?;
+        let mut services = Services::new(config, identity, now)?;
         let identity = member::Identity { ring_sequence, ..member::Identity::new(node, entropy) };
-        let mut member = ring(&mut services, identity)?;
-        member.keep_stock(ring_sequence, ring_sequence);
-        Ok(Self::join(member, services)?)
+        match ring(&mut services, identity) {
+            Ok(mut member) => {
+                member.keep_stock(ring_sequence, ring_sequence);
+                Self::join(member, services).map(Ok)
+            }
+            Err(error) => Ok(Err(error)),
+        }
     }
 
     /// Puts services beside a member that has just been made. The caller answers for the identities of both.

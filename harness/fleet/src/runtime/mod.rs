@@ -4,6 +4,7 @@ pub(crate) mod background;
 pub(crate) mod clock;
 pub(crate) mod coop;
 pub(crate) mod engine;
+pub(crate) mod ensemble;
 pub(crate) mod event_loop;
 pub(crate) mod feed;
 pub(crate) mod inbox;

@@ -3,11 +3,12 @@
 
 use super::clock::Clock;
 use super::engine::{Core, Handle, Input, Mailbox};
+use super::ensemble::{Attachment, open_ensemble};
 use super::ring::{RingCommand, detect_exits, reconfigure};
 use crate::config::discovery;
 use crate::config::ring_config::Plan;
 use crate::store::Job;
-use crate::{ChangeError, Config, Fleet, JoinError, create_member, recover};
+use crate::{ChangeError, Config, Fleet, JoinError};
 use bytes::Bytes;
 use harness_drive::keys;
 use std::collections::{BTreeMap, VecDeque};
@@ -17,7 +18,7 @@ use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::time::Duration;
 use totem_core::deadlines::earliest;
 use totem_core::link::Settings;
-use totem_core::member::{self, LinkIx, Member, Output};
+use totem_core::member::{LinkIx, Member, Output};
 use totem_core::services::{self, Commit, Services, Write};
 use totem_core::wire::NodeId;
 
@@ -126,19 +127,23 @@ impl Stepped {
         config.resolver_blocks = false;
         let config = config.log(move |line| log.add(line));
         config.check()?;
-        let mut plan = Plan::at(&config, addresses)?;
-        let node = NodeId(plan.engine.local_node().id);
-        let identity = services::Identity::new(node, run).with_stored(stored.clone().unwrap_or_default());
-        let identity = identity.with_commit(commit.map(|bytes| (bytes, 0)));
-        let (mut services, roster) = recover(&config, &mut plan, identity, stored.is_some(), now)?;
-        plan.engine.totem.timers.seqno_unchanged_const = IDLE_ROUNDS;
-        let interface_mtu = plan.engine.links.iter().map(|link| (link.number, crate::ETHERNET_MTU)).collect();
-        let protection = keys::protection(&plan.engine)?;
-        // Without a secret, all addresses are on loopback.
-        let lookups_at = protection.is_some().then_some(now);
-        let links = links.then(|| Settings { config: plan.engine.clone(), protection, interface_mtu, seed });
-        let identity = member::Identity { ring_sequence, ..member::Identity::new(node, run) };
-        let mut member = create_member(plan, links, RECEIVE_BUFFER, identity, &mut services, now)?;
+        let plan = Plan::at(&config, addresses)?;
+        let (node, is_durable) = (NodeId(plan.engine.local_node().id), stored.is_some());
+        let (state, commit) = (stored.unwrap_or_default(), commit.map(|bytes| (bytes, 0)));
+        let start = services::Start { node, entropy: run, ring_sequence, state, commit };
+        let (mut member, services, roster, lookups_at) =
+            open_ensemble(&config, plan, start, is_durable, now, |plan, _| {
+                plan.engine.totem.timers.seqno_unchanged_const = IDLE_ROUNDS;
+                let interface_mtu = plan.engine.links.iter().map(|link| (link.number, crate::ETHERNET_MTU)).collect();
+                let protection = keys::protection(&plan.engine)?;
+                // Without a secret, all addresses are on loopback.
+                let lookups_at = protection.is_some().then_some(now);
+                let links = links.then(|| Settings { config: plan.engine.clone(), protection, interface_mtu, seed });
+                Ok((
+                    Attachment { links, buffer_size: RECEIVE_BUFFER, process_id: 1, reserved: ring_sequence },
+                    lookups_at,
+                ))
+            })?;
         detect_exits(&mut member);
 
         let clock = Arc::new(AtomicU64::new(u64::try_from(now.as_nanos()).unwrap_or(u64::MAX)));
@@ -324,7 +329,10 @@ impl Running {
         while let Some(output) = self.member.poll_output() {
             match output {
                 Output::Transmit { to, datagram, .. } => outputs.push_back(Effect::Transmit(to, datagram)),
-                Output::PersistRingSequence(number) => outputs.push_back(Effect::Ring(number)),
+                Output::PersistRingSequence(number) => {
+                    outputs.push_back(Effect::Ring(number));
+                    self.member.handle_stored(number);
+                }
                 other => self.core.services.handle_output(now, &other),
             }
         }

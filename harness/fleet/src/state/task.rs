@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::sync::mpsc;
-use totem_core::services::{Check, ExternalState, Fingerprint, Progress, Report, Runner, RunError, Step};
+use totem_core::services::{Check, ExternalState, Fingerprint, Progress, Report, RunError, Runner, Step};
 use totem_core::wire::NodeId;
 
 /// A [`State`] with an async `apply`, for [`Fleet::replicated_async`](crate::Fleet::replicated_async).

@@ -2,7 +2,7 @@
 
 use super::task::Work;
 use crate::codec::{StateMachine, Typed, decode_reply, result, undecodable};
-use crate::{Bytes, Fleet, StateError, LimitKind, Outcome, Refusal, Replicated, Request, RequestError, trace};
+use crate::{Bytes, Fleet, LimitKind, Outcome, Refusal, Replicated, Request, RequestError, StateError, trace};
 use std::any::Any;
 use std::sync::Arc;
 use std::time::Duration;

@@ -11,7 +11,7 @@ pub use store::{FileWrite, Ticket};
 
 use super::typed::{RequestError, StateMachine, Typed, decode_reply, result};
 use super::{Event, ExternalState, Outcome, Output, Position, Progress, RawEnsemble, Refusal, Request, RequestId};
-use super::{Runner, Services, Standing, Start, RunError, Told, VoterFault, Write};
+use super::{RunError, Runner, Services, Standing, Start, Told, VoterFault, Write};
 use crate::member::{self, LinkIx, Member};
 use crate::wire::NodeId;
 use bytes::Bytes;
@@ -132,8 +132,9 @@ impl<S: StateMachine> Ensemble<S> {
         let raw = RawEnsemble::open(config.services(), start, now, |services, identity| {
             services.watch(members::PREFIX, None);
             services.register_apart(STATE);
-            Member::new(config.member(), identity, now).map_err(OpenError::Members)
-        })?;
+            Member::new(config.member(), identity, now)
+        })?
+        .map_err(OpenError::Members)?;
         let mut ensemble = Self {
             store: Store::new(id, raw.services().run, content),
             raw,

@@ -4,7 +4,7 @@ use super::members::MAX_MEMBERS;
 use super::{FileWrite, Ticket};
 use crate::ring;
 use crate::services::typed::RequestError;
-use crate::services::{RequestId, StartError, RunError, StateFault, View};
+use crate::services::{RequestId, RunError, StartError, StateFault, View};
 use crate::wire::NodeId;
 use bytes::Bytes;
 use std::net::SocketAddr;
