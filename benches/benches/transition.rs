@@ -28,7 +28,7 @@ fn transition(c: &mut Criterion) {
     for (nodes, instances) in [(8, 500), (32, 4_000)] {
         let text = Cluster { nodes, instances, state: State::AllStopped }.write();
         let cib = Document::parse_with(&text, &Size::file()).expect("the generator writes XML");
-        let graph = policy_core::schedule(&cib, &Options::default()).expect("a valid configuration").graph;
+        let graph = policy_core::pacemaker::schedule(&cib, &Options::default()).expect("a valid configuration").graph;
         let whole = Transition::new(graph);
         let actions = whole.unconfirmed().count();
         group.throughput(Throughput::Elements(actions as u64));

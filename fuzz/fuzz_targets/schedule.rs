@@ -1,14 +1,15 @@
 //! Any document that parses: both Pacemaker's scheduler and the planner give a plan or an error, and the plan can be
-//! written and carried out.
+//! written and carried out. So does a `Cluster` that is restored from it.
 #![no_main]
 
 use cib_core::xml::{Document, Limits};
 use libfuzzer_sys::fuzz_target;
 use policy_core::display::report::{self, Display, Report};
 use policy_core::display::simulate;
+use policy_core::pacemaker::schedule;
 use policy_core::scheduler::graph;
 use policy_core::scheduler::model::{Model, Wants};
-use policy_core::{Options, PlanContext, plan_transition, schedule};
+use policy_core::{Cluster, Options, PlanContext, StepResult, plan_transition};
 
 fuzz_target!(|data: &[u8]| {
     let Ok(text) = std::str::from_utf8(data) else { return };
@@ -17,6 +18,13 @@ fuzz_target!(|data: &[u8]| {
     let options = Options { wants, ..Options::at(1_700_000_000) };
     if let Ok(made) = schedule(&cib, &options) {
         carry_out(cib.clone(), made.model, &made.graph, &options);
+    }
+    if let Ok(mut cluster) = Cluster::from_cib(cib.clone())
+        && let Ok(plan) = cluster.plan(1_700_000_000)
+    {
+        plan.under_way().for_each(|step| cluster.ended(step, StepResult::Ok, 1_700_000_000));
+        plan.ready().for_each(|step| cluster.begun(step, 1_700_000_000));
+        let _ = cluster.to_cib();
     }
     if let Ok(plan) = plan_transition(&cib, &PlanContext::default(), &options) {
         let _ = plan.outstanding(&cib);

@@ -100,7 +100,7 @@ fn cib() -> Stats {
 fn scheduler() -> Stats {
     let text = Cluster { nodes: 8, instances: 500, state: State::OneNodeLost }.write();
     let cib = Document::parse_with(&text, &Limits::file()).unwrap();
-    count(|| drop(policy_core::schedule(&cib, &policy_core::Options::at(1_700_000_000)).unwrap()))
+    count(|| drop(policy_core::pacemaker::schedule(&cib, &policy_core::Options::at(1_700_000_000)).unwrap()))
 }
 
 fn simulation() -> Stats {

@@ -19,7 +19,7 @@ fn main() -> Result<(), ClusterError> {
         println!("{step}");
     }
 
-    let without_m2 = plan.apply().lost("m2").plan(SystemTime::now())?;
+    let without_m2 = plan.apply().lost("m2").fenced("m2").plan(SystemTime::now())?;
     println!("\nWithout m2:\n{}", without_m2.difference(&plan));
     print!("{}", without_m2.why("db").unwrap_or_default());
     Ok(())

@@ -3,7 +3,7 @@
 //! ```
 //! use policy_core::Cluster;
 //!
-//! let cluster = Cluster::new().online("m1").online("m2").lost("m5")
+//! let cluster = Cluster::new().online("m1").online("m2").offline("m5")
 //!     .service("db", "ocf:heartbeat:pgsql").service("web", "ocf:heartbeat:nginx")
 //!     .order("db", "web").prefers("db", "m2", 100);
 //! let now = std::time::SystemTime::now();
@@ -11,7 +11,7 @@
 //! assert_eq!(plan.place("db"), Some("m2"));
 //! assert_eq!(plan.to_string(), "start db on m2\nstart web on m1");
 //!
-//! let without_m2 = plan.apply().lost("m2").plan(now)?;
+//! let without_m2 = plan.apply().lost("m2").fenced("m2").plan(now)?;
 //! assert_eq!(without_m2.difference(&plan).to_string(), "db: m2 -> m1");
 //! # Ok::<(), policy_core::ClusterError>(())
 //! ```
@@ -20,12 +20,14 @@
 //!   with calls, from the text of `crm configure` or from a CIB, and can be written as either.
 //! - Its [`Plan`] says where everything will run and why, with each [`Change`], the [`Step`]s in order, and any
 //!   [`Problem`].
+//! - A program that carries it out begins the steps that are [ready](Plan::ready), and reports them with
+//!   [`Cluster::begun`] and [`Cluster::ended`].
 //!
-//! Planning does no I/O and keeps no state: the same cluster at the same time gives the same plan.
+//! Planning does no I/O: the same calls and the same times give the same plans.
 //!
-//! Below these, [`prepare`] and [`schedule`] turn a CIB into scores and Pacemaker's transition graph, which can be
+//! Below these, [`prepare`] and [`plan_transition`] turn a CIB into scores and a transition graph, which can be
 //! converted for `petgraph`. [`coordinator`] carries out such graphs in a running cluster, and [`display`] prints what
-//! `crm_mon` and `crm_simulate` do.
+//! `crm_mon` and `crm_simulate` do. [`pacemaker`] has Pacemaker's own plan.
 //!
 //! Tags in brackets cite the rules in [`behaviour`]. What differs from Pacemaker is listed in `docs/differences.md` of
 //! the repository.
@@ -43,8 +45,16 @@ pub mod display;
 mod plan;
 pub mod scheduler;
 
-pub use cluster::{Cluster, ClusterError, INFINITY, Time, decode_name, encode_name};
-pub use plan::{Change, Circle, Difference, Place, Plan, Problem, Shift, Step};
-pub use scheduler::{
-    Error, Options, PlanContext, PrepareError, Schedule, TransitionPlan, plan_transition, prepare, schedule,
+/// Pacemaker's plan, for comparisons and for tools that show it. Do not execute it: it can be unsafe, or never finish.
+pub mod pacemaker {
+    pub use crate::scheduler::schedule::schedule;
+}
+
+pub use cluster::{
+    Cluster, ClusterError, INFINITY, Node, NodeState, Role, Service, StepResult, Time, decode_name, encode_name,
 };
+pub use plan::{
+    Change, Circle, Difference, Misconfiguration, Notice, Omission, Place, Plan, Problem, Shift, Step, Verdict, Why,
+};
+pub use scheduler::model::Cause;
+pub use scheduler::{Error, Options, PlanContext, PrepareError, Schedule, TransitionPlan, plan_transition, prepare};

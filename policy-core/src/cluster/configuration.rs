@@ -1,36 +1,68 @@
 //! Writes resources and constraints, through the statements of `crm configure`.
 
-use super::declaration::{Declaration, Edit, Object};
+use super::declaration::{Call, Declaration, Edit, Object};
 use super::error::require;
+use super::memory::Memory;
 use super::names::{Names, clone_around, within};
-use super::{ClusterError, INFINITY, Origin, removal, settings};
-use cib_core::Document;
+use super::settings::Sets;
+use super::{ClusterError, INFINITY, Origin, monitors, removal};
+use crate::display::simulate::CLASSES;
+use cib_core::cib::pairs;
 use cib_core::crmsh::{self, Configuration, ConfigureError, Level};
+use cib_core::rules::is_true;
 use cib_core::xml::sanitize_id;
+use cib_core::{Document, XmlNode};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Adds the declarations to a CIB. Between two edits, each comes after those that it refers to.
-pub(super) fn write(
-    cib: &mut Document,
-    declarations: &[Declaration],
-    origin: Origin,
-    now: i64,
-) -> Result<(), ClusterError> {
-    for part in declarations.split_inclusive(|declaration| matches!(declaration, Declaration::Edit(_))) {
-        let (mut objects, mut values, mut last) = (Vec::new(), Vec::new(), None);
-        for declaration in part {
-            match declaration {
-                Declaration::Object(object) => objects.push(object),
-                Declaration::Setting(setting) => values.push(setting),
-                Declaration::Edit(edit) => last = Some(edit),
+pub(super) fn write(cib: &mut Document, calls: &[Call], origin: Origin, now: i64) -> Result<(), ClusterError> {
+    for part in calls.split_inclusive(|call| matches!(call, Call::Declaration(Declaration::Edit(_)))) {
+        let (mut objects, mut monitors, mut values, mut last) = (Vec::new(), Vec::new(), Vec::new(), None);
+        for call in part {
+            match call {
+                Call::Declaration(Declaration::Object(object)) => objects.push(object),
+                Call::Declaration(Declaration::Monitor { service, every, promoted }) => {
+                    monitors.push((service, *every, *promoted));
+                }
+                Call::Declaration(Declaration::Setting(setting)) => values.push(setting),
+                Call::Declaration(Declaration::Edit(edit)) => last = Some(edit),
+                Call::Fact(_) => {}
             }
         }
-        create(cib, objects)?;
-        settings::write(cib, &values)?;
+        create(cib, objects.clone())?;
+        if !(objects.is_empty() && monitors.is_empty() && values.is_empty()) {
+            let mut sets = Sets::new(cib);
+            monitors.iter().try_for_each(|&(service, every, promoted)| sets.monitor(service, every, promoted))?;
+            monitors.iter().try_for_each(|(service, ..)| sets.check_monitors(service))?;
+            let declared = monitored_services(sets.cib, &sets.names, &objects);
+            declared.iter().for_each(|service| sets.add_default_monitors(service, None));
+            sets.write_all(&values)?;
+            // A setting may have made a clone promotable.
+            declared.iter().for_each(|service| sets.add_default_monitors(service, None));
+        }
         last.map_or(Ok(()), |last| edit(cib, last, origin, now))?;
     }
     Ok(())
+}
+
+/// The services that need a monitor in each role: the declared ones, those with a default monitor, and those with any
+/// monitor that are declared promotable.
+fn monitored_services(cib: &Document, names: &Names, objects: &[&Object]) -> Vec<String> {
+    let mut services = monitors::services_with_default(cib);
+    for object in objects {
+        match object {
+            Object::Service { name, .. } => services.push(name.clone()),
+            Object::Clone { of, promotable: true, .. } => {
+                let inside = names.resource(of).into_iter().flat_map(|top| [top].into_iter().chain(cib.children(top)));
+                services.extend(
+                    inside.filter(|&n| monitors::is_monitored(cib, n)).filter_map(|n| cib.id(n)).map(Into::into),
+                );
+            }
+            _ => {}
+        }
+    }
+    services
 }
 
 pub(super) fn score_text(score: i32) -> String {
@@ -61,8 +93,8 @@ fn create(cib: &mut Document, mut objects: Vec<&Object>) -> Result<(), ClusterEr
 pub(super) fn edit(cib: &mut Document, edit: &Edit, origin: Origin, now: i64) -> Result<(), ClusterError> {
     let before = cib.clone();
     match edit {
-        Edit::Text(text) => _ = crmsh::configure(cib, text)?,
-        Edit::Remove { name, .. } => {
+        Edit::Text(text) => configure(cib, text)?,
+        Edit::Remove(name) => {
             let node = within(cib, "nodes").find(|&n| cib.attr(n, "uname") == Some(name));
             // The shell would take a number for the id of another node.
             if let Some(node) = node.filter(|_| name.parse::<u32>().is_ok()) {
@@ -70,7 +102,8 @@ pub(super) fn edit(cib: &mut Document, edit: &Edit, origin: Origin, now: i64) ->
             } else {
                 let mut shell = Shell::new(cib);
                 if !shell.copy.delete(&[name], false) {
-                    return Err(shell.names.no_resource(name));
+                    let is_repeated = shell.copy.find(name).is_none() && Memory::read(cib)?.was_removed(name);
+                    return if is_repeated { Ok(()) } else { Err(shell.names.no_resource(name)) };
                 }
                 shell.copy.commit(cib);
             }
@@ -87,6 +120,25 @@ pub(super) fn edit(cib: &mut Document, edit: &Edit, origin: Origin, now: i64) ->
         }
     }
     removal::retire_nodes(before, cib, origin, now)
+}
+
+/// Applies a text. The monitors that it adds replace the default ones.
+fn configure(cib: &mut Document, text: &str) -> Result<(), ClusterError> {
+    let services = if text.contains("monitor") { monitors::services_with_default(cib) } else { Vec::new() };
+    if services.is_empty() {
+        return Ok(crmsh::configure(cib, text).map(drop)?);
+    }
+    let names = Names::of(cib);
+    let timeouts = Vec::from_iter(services.iter().map(|it| monitors::remove_defaults(cib, names.resource(it).ok()?)));
+    crmsh::configure(cib, text)?;
+    let mut sets = Sets::new(cib);
+    services.iter().zip(timeouts).for_each(|(service, timeout)| sets.add_default_monitors(service, timeout.as_deref()));
+    Ok(())
+}
+
+/// The agent of a primitive, as `crm configure` shows it in full.
+fn agent_of(cib: &Document, primitive: XmlNode) -> String {
+    Vec::from_iter(["class", "provider", "type"].into_iter().filter_map(|name| cib.attr(primitive, name))).join(":")
 }
 
 struct Shell {
@@ -113,42 +165,129 @@ impl Shell {
             require(!name.is_empty() && sanitize_id(name) == *name, name, needed)?;
         }
         match object {
-            Object::Service { name, agent } => self.run(["primitive", name, agent]),
-            Object::Monitor { service, every, promoted } => {
-                self.names.resource(service)?;
-                self.run(["monitor", &qualified(service.clone(), promoted, "Promoted"), &duration_text(*every)])
-            }
-            Object::Group { name, members } => {
-                members.iter().try_for_each(|member| self.names.resource(member).map(drop))?;
-                self.run(["group", name].into_iter().chain(members.iter().map(String::as_str)))
-            }
-            Object::Clone { name, of, promotable } => {
-                self.names.resource(of)?;
-                let meta = ["meta", "promotable=true"].into_iter().filter(|_| *promotable);
-                self.run(["clone", name, of].into_iter().chain(meta))
-            }
+            Object::Service { name, agent } => self.service(name, agent),
+            Object::Group { name, members } => self.group(name, members),
+            Object::Clone { name, of, promotable } => self.clone_of(name, of, *promotable),
             Object::Location { resource, node, score, promoted } => {
                 self.names.node(node)?;
                 let resource = self.subject(resource, *promoted)?;
                 let relation = if *score <= -INFINITY { "not-on" } else { "on" };
                 let wanted = format!("{}-{relation}-{node}", qualified(resource.clone(), promoted, "promoted"));
-                let id = self.id(&wanted, [("rsc", &resource), ("node", node)]);
+                let Some(id) = self.id(&wanted, [("rsc", &resource), ("node", node)], Some(*score)) else {
+                    return Ok(());
+                };
                 let role = promoted.then_some("role=Promoted");
                 self.run(["location", &id, &resource].into_iter().chain(role).chain([points(score).as_str(), node]))
             }
             Object::Colocation { resource, with, score, promoted } => {
                 let (resource, with) = self.subjects(resource, with, *promoted)?;
                 let primary = qualified(with.clone(), promoted, "Promoted");
-                let id = self.id(&format!("{resource}-with-{primary}"), [("rsc", &resource), ("with-rsc", &with)]);
+                let id = self.id(
+                    &format!("{resource}-with-{primary}"),
+                    [("rsc", &resource), ("with-rsc", &with)],
+                    Some(*score),
+                );
+                let Some(id) = id else { return Ok(()) };
                 self.run(["colocation", &id, &points(score), &resource, &primary])
             }
             Object::Order { first, then, promoted } => {
                 let (then, first) = self.subjects(then, first, *promoted)?;
                 let action = qualified(first.clone(), promoted, "promote");
-                let id = self.id(&format!("{then}-after-{action}"), [("then", &then), ("first", &first)]);
+                let id = self.id(&format!("{then}-after-{action}"), [("then", &then), ("first", &first)], None);
+                let Some(id) = id else { return Ok(()) };
                 self.run(["order", &id, "Mandatory:", &action, &qualified(then, promoted, "start")])
             }
         }
+    }
+
+    /// The resource with this name, if there is one. Nothing else may have the name.
+    fn existing(&self, name: &str, kind: &str) -> Result<Option<XmlNode>, ClusterError> {
+        let cib = self.copy.document();
+        match self
+            .copy
+            .find_resource(name)
+            .or_else(|| self.copy.find(name))
+            .map(|it| it.node)
+            .filter(|&n| cib.name(n) != "node")
+        {
+            Some(other) if cib.name(other) != kind => {
+                let owner = format!("a {}", cib.name(other).replace("primitive", "service").replace("rsc_", ""));
+                Err(ClusterError::NameTaken { name: name.into(), owner })
+            }
+            found => Ok(found),
+        }
+    }
+
+    fn service(&mut self, name: &str, agent: &str) -> Result<(), ClusterError> {
+        let invalid = || ClusterError::InvalidAgent { service: name.into(), agent: agent.into() };
+        let Some(old) = self.existing(name, "primitive")? else {
+            self.run(["primitive", name, agent]).map_err(|_| invalid())?;
+            let class = self.copy.find_resource(name).and_then(|new| self.copy.document().attr(new.node, "class"));
+            return if class.is_some_and(|class| CLASSES.contains(&class)) { Ok(()) } else { Err(invalid()) };
+        };
+        let old = agent_of(self.copy.document(), old);
+        if old != agent {
+            // The shell completes short names such as `Dummy`.
+            let mut alone = Shell::new(&cib_core::cib::empty(None, 1));
+            alone.run(["primitive", name, agent]).map_err(|_| invalid())?;
+            if alone.copy.find(name).is_none_or(|new| agent_of(alone.copy.document(), new.node) != old) {
+                return Err(ClusterError::NameTaken {
+                    name: name.into(),
+                    owner: format!("a service with the agent {old}"),
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// The element of a resource that is of one of these kinds, and in no other container than `name`.
+    fn member(&self, resource: &str, name: &str, kinds: &[&str]) -> Result<XmlNode, ClusterError> {
+        let (cib, element) = (self.copy.document(), self.names.resource(resource)?);
+        let needed = if kinds.contains(&"group") { "a service or a group" } else { "a single service" };
+        require(kinds.contains(&cib.name(element)), resource, needed)?;
+        match cib.parent(element).and_then(|parent| cib.id(parent)).filter(|&container| container != name) {
+            Some(container) => {
+                Err(ClusterError::AlreadyContained { resource: resource.into(), container: container.into() })
+            }
+            None => Ok(element),
+        }
+    }
+
+    fn group(&mut self, name: &str, members: &[String]) -> Result<(), ClusterError> {
+        let elements: Vec<_> =
+            members.iter().map(|it| self.member(it, name, &["primitive"])).collect::<Result<_, _>>()?;
+        let is_list = !members.is_empty() && BTreeSet::from_iter(members).len() == members.len();
+        require(is_list, name, "a group of one or more different services")?;
+        let Some(group) = self.existing(name, "group")? else {
+            return self.run(["group", name].into_iter().chain(members.iter().map(String::as_str)));
+        };
+        let old = Vec::from_iter(self.copy.document().children_named(group, "primitive"));
+        if old != elements {
+            self.copy.with_document(|cib| {
+                let resources = super::settings::section(cib, "resources");
+                old.into_iter().for_each(|member| cib.relocate(member, resources, None));
+                elements.into_iter().for_each(|member| cib.relocate(member, group, None));
+            });
+        }
+        Ok(())
+    }
+
+    fn clone_of(&mut self, name: &str, of: &str, promotable: bool) -> Result<(), ClusterError> {
+        let child = self.member(of, name, &["primitive", "group"])?;
+        let Some(clone) = self.existing(name, "clone")? else {
+            let meta = ["meta", "promotable=true"].into_iter().filter(|_| promotable);
+            return self.run(["clone", name, of].into_iter().chain(meta));
+        };
+        let cib = self.copy.document();
+        if cib.parent(child) != Some(clone) {
+            return Err(ClusterError::NameTaken { name: name.into(), owner: "a clone of another resource".into() });
+        }
+        let settings = pairs::named(cib, clone, "meta_attributes", "promotable");
+        if settings.into_iter().any(|pair| is_true(cib.attr(pair, "value"))) != promotable {
+            let (set, value) = (format!("{name}-meta_attributes"), promotable.to_string());
+            self.copy.with_document(|cib| _ = pairs::put(cib, clone, "meta_attributes", &set, "promotable", &value));
+        }
+        Ok(())
     }
 
     /// Carries out a statement. Its words are never split again, whatever they contain.
@@ -176,8 +315,9 @@ impl Shell {
     }
 
     /// The id of a constraint, such as `web-after-db`. Different names can give the same id, which then gets a number.
-    /// An earlier constraint with such an id is replaced if it has these attributes.
-    fn id(&mut self, wanted: &str, attributes: [(&str, &str); 2]) -> String {
+    /// An earlier constraint with such an id is replaced if it has these attributes. `None` if it also has this score,
+    /// or is a mandatory ordering, so that it can stay.
+    fn id(&mut self, wanted: &str, attributes: [(&str, &str); 2], score: Option<i32>) -> Option<String> {
         let wanted = sanitize_id(&wanted.replace(':', "-"));
         let (cib, stem) = (self.copy.document(), wanted.to_ascii_lowercase());
         let has = |n, (name, value): (&str, &str)| {
@@ -189,11 +329,15 @@ impl Shell {
                 && self.copy.find(id).is_some_and(|old| attributes.into_iter().all(|it| has(old.node, it)))
         });
         if let Some((_, id)) = earlier {
+            let (name, value) = score.map_or(("kind", "Mandatory".to_owned()), |score| ("score", score_text(score)));
+            if self.copy.find(id).is_some_and(|old| cib.attr(old.node, name) == Some(&value)) {
+                return None;
+            }
             self.copy.delete(&[id], true);
-            return id.clone();
+            return Some(id.clone());
         }
         let id = if self.copy.find(&wanted).is_some() { self.copy.free_id(&wanted) } else { wanted };
         self.constraints.insert((id.to_ascii_lowercase(), id.clone()));
-        id
+        Some(id)
     }
 }

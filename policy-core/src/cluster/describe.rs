@@ -1,35 +1,45 @@
 //! The builder methods that describe a cluster.
 
 use super::configuration::{duration_text, score_text};
-use super::declaration::{Declaration, Edit, Fact, Object, Set, Setting};
-use super::{Cluster, INFINITY};
-use crate::display::simulate::{Condition, Target};
+use super::declaration::{Call, Condition, Declaration, Edit, Fact, NodeEvent, Object, Set, Setting};
+use super::time::Date;
+use super::{Cluster, INFINITY, NodeList};
 use std::time::Duration;
 
 /// # Nodes
+///
+/// [`online`](Self::online) adds a node. The other calls do so only in the first list of nodes of a
+/// [new](Self::new) cluster, which the next service or constraint ends. After that, an unknown name is an error.
 impl Cluster {
     /// A node that is a member and can run services. One that was offline or lost comes back with nothing running; one
     /// in standby leaves it.
     pub fn online(self, node: impl Into<String>) -> Self {
         let node = node.into();
-        self.set(Set::PresentAttributes(node.clone()), "standby", "off").node(node, Target::Up)
+        self.set(Set::PresentAttributes(node.clone()), "standby", "off").node(node, NodeEvent::Up)
     }
 
-    /// A node that is a member, but is to run nothing: its services move away.
+    /// A node that is to run nothing: its services move away. One for which there is no room is stopped, and is a
+    /// [`Problem::NoRoom`](crate::Problem::NoRoom). A node that is offline or lost stays so.
     pub fn standby(self, node: impl Into<String>) -> Self {
         let node = node.into();
-        self.attribute(&node, "standby", "on").node(node, Target::Up)
+        self.attribute(&node, "standby", "on").node(node, NodeEvent::Named)
     }
 
     /// A node that was shut down properly. Nothing runs there.
     pub fn offline(self, node: impl Into<String>) -> Self {
-        self.node(node.into(), Target::Down)
+        self.node(node.into(), NodeEvent::Down)
     }
 
     /// A node that has stopped answering. With a [`fence_device`](Self::fence_device), the plan fences it and then
-    /// moves its services. Without one, they count as stopped, and are started elsewhere.
+    /// moves its services. Without one, they wait until the node is declared [`fenced`](Self::fenced), unless the
+    /// [`option`](Self::option) `fencing-enabled` is `false`. A node that is offline or fenced stays so.
     pub fn lost(self, node: impl Into<String>) -> Self {
-        self.node(node.into(), Target::Fail)
+        self.node(node.into(), NodeEvent::Lost)
+    }
+
+    /// The node is certainly switched off, so that its services may start elsewhere. It is offline from now on.
+    pub fn fenced(self, node: impl Into<String>) -> Self {
+        self.offline(node)
     }
 
     /// How much of something, such as `"cpu"` or `"memory"`, a node has for what services [`need`](Self::needs); 0 by
@@ -54,7 +64,7 @@ impl Cluster {
 /// # Services
 impl Cluster {
     /// A service that runs on one node (Pacemaker's *primitive*), with its agent: `ocf:heartbeat:nginx`,
-    /// `systemd:nginx`. The agent need not be installed.
+    /// `systemd:nginx`. The agent need not be installed. The service is [monitored](Self::monitor) every ten seconds.
     ///
     /// The name of a resource has letters, digits, `-`, `_` and `.`, and begins with a letter or `_`.
     /// [`encode_name`](crate::encode_name) makes one from any text, such as `ns/pod` or a UUID.
@@ -93,21 +103,21 @@ impl Cluster {
         self.set(Set::CloneMeta(clone.into()), "clone-max", count)
     }
 
-    /// A parameter for the agent. Changing it after [`Plan::apply`](crate::Plan::apply) restarts the service.
+    /// A parameter for the agent. Setting or changing it restarts the service, if that runs.
     pub fn param(self, resource: impl Into<String>, name: impl Into<String>, value: impl ToString) -> Self {
         self.set(Set::Parameters(resource.into()), name, value)
     }
 
-    /// The service is checked at this interval while it runs. A promoted copy needs
-    /// [`monitor_promoted`](Self::monitor_promoted).
+    /// The service is checked at this interval while it runs, in place of the default; never if it is zero. A promoted
+    /// copy has [its own](Self::monitor_promoted).
     pub fn monitor(self, service: impl Into<String>, every: Duration) -> Self {
-        self.object(Object::Monitor { service: service.into(), every, promoted: false })
+        self.declare(Declaration::Monitor { service: service.into(), every, promoted: false })
     }
 
     /// The promoted copy of a service is checked at this interval, which must differ from that of
-    /// [`monitor`](Self::monitor).
+    /// [`monitor`](Self::monitor). By default it is ten seconds, or eleven if the other monitor has ten.
     pub fn monitor_promoted(self, service: impl Into<String>, every: Duration) -> Self {
-        self.object(Object::Monitor { service: service.into(), every, promoted: true })
+        self.declare(Declaration::Monitor { service: service.into(), every, promoted: true })
     }
 
     /// How long an action of a service, such as `"start"`, `"stop"`, `"monitor"` or `"promote"`, may take before it
@@ -154,7 +164,8 @@ impl Cluster {
         self.meta(resource, "target-role", "Started")
     }
 
-    /// Any of Pacemaker's meta attributes, such as `is-managed`, `allow-migrate` or `promoted-max`.
+    /// Any of Pacemaker's meta attributes, such as `is-managed`, `allow-migrate` or `promoted-max`. An unknown
+    /// name is an error; [`configure`](Self::configure) accepts any.
     pub fn meta(self, resource: impl Into<String>, name: impl Into<String>, value: impl ToString) -> Self {
         self.set(Set::Meta(resource.into()), name, value)
     }
@@ -210,6 +221,21 @@ impl Cluster {
         self.colocation(resource, from, -INFINITY)
     }
 
+    /// No two of the resources run on nodes with the same value of an [`attribute`](Self::attribute), such as a zone or
+    /// a rack. If there are too few values, the later resources do not run. The copies of a clone cannot be spread.
+    pub fn spread(self, resources: impl IntoIterator<Item: AsRef<str>>, attribute: impl Into<String>) -> Self {
+        let (all, attribute) = (Vec::from_iter(resources), attribute.into());
+        let pairs =
+            all.iter().enumerate().flat_map(|(at, later)| all[..=at].iter().map(move |earlier| (later, earlier)));
+        pairs
+            .fold(self, |it, (later, earlier)| it.set(Set::Spread(later.as_ref().into()), &attribute, earlier.as_ref()))
+    }
+
+    /// The resource runs only on nodes whose [`attribute`](Self::attribute), such as a zone, has this value.
+    pub fn only_on(self, resource: impl Into<String>, attribute: impl Into<String>, value: impl ToString) -> Self {
+        self.set(Set::OnlyOn(resource.into()), attribute, value)
+    }
+
     /// The score of a resource for the node on which `with` runs.
     pub fn colocation(self, resource: impl Into<String>, with: impl Into<String>, score: i32) -> Self {
         self.object(Object::Colocation { resource: resource.into(), with: with.into(), score, promoted: false })
@@ -219,10 +245,11 @@ impl Cluster {
 /// # Current state
 ///
 /// Nothing runs unless it is declared here, or comes from a CIB or an [applied](crate::Plan::apply) plan. These calls
-/// are events, and count in their order.
+/// are events, and count in their order. They are for what has happened outside of a plan: report the results of its
+/// steps with [`ended`](Self::ended).
 impl Cluster {
     /// The resource runs on this node. A service that runs on two nodes and is no clone is stopped on both, and started
-    /// once.
+    /// once. It has the [parameters](Self::param) that were declared before, unless it is already known to run there.
     pub fn running(self, resource: impl Into<String>, node: impl Into<String>) -> Self {
         self.condition(resource.into(), node.into(), Condition::Running)
     }
@@ -258,8 +285,10 @@ impl Cluster {
         self.condition(resource.into(), node.into(), Condition::CleanedUp)
     }
 
-    /// How fit the copy on this node is for promotion, as its agent would report it; a negative score rules it out. It
-    /// is 1 by default. In a cluster [from a CIB](Self::from_cib), copies without a score are not promoted.
+    /// How fit the copy on this node is for promotion, as its agent would report it; a negative score rules it out.
+    ///
+    /// It is 1 by default. But once the clone has had a primary, a copy that did not run when that was last seen is
+    /// ruled out, because it may lack data. In [the CIB](Self::from_cib) of a real cluster, there is no default.
     pub fn promotion_score(self, clone: impl Into<String>, node: impl Into<String>, score: i32) -> Self {
         self.condition(clone.into(), node.into(), Condition::PromotionScore(score))
     }
@@ -283,10 +312,9 @@ impl Cluster {
     /// members of a group or clone stay.
     ///
     /// It also removes a node, if nothing runs there and it need not be fenced. Declare it [`offline`](Self::offline)
-    /// first, or apply a plan in which it is in [`standby`](Self::standby) or [`lost`](Self::lost).
+    /// first, or carry out a plan in which it is in [`standby`](Self::standby) or is fenced.
     pub fn remove(self, name: impl Into<String>) -> Self {
-        let earlier_facts = self.facts.len();
-        self.declare(Declaration::Edit(Edit::Remove { name: name.into(), earlier_facts }))
+        self.declare(Declaration::Edit(Edit::Remove(name.into())))
     }
 
     /// Removes the bans and preferences of a resource for a node.
@@ -295,11 +323,14 @@ impl Cluster {
     }
 
     fn declare(mut self, declaration: Declaration) -> Self {
-        self.declarations.push(declaration);
+        self.push(Call::Declaration(declaration));
         self
     }
 
-    fn object(self, object: Object) -> Self {
+    fn object(mut self, object: Object) -> Self {
+        if self.nodes == NodeList::Open {
+            self.nodes = NodeList::Closed;
+        }
         self.declare(Declaration::Object(object))
     }
 
@@ -307,16 +338,23 @@ impl Cluster {
         self.declare(Declaration::Setting(Setting { set, name: name.into(), value: value.to_string() }))
     }
 
-    fn state(mut self, fact: Fact) -> Self {
-        self.facts.push(fact);
+    pub(super) fn state(mut self, fact: Fact) -> Self {
+        self.push(Call::Fact(fact));
         self
     }
 
-    fn node(self, name: String, state: Target) -> Self {
-        self.state(Fact::Node { name, state })
+    fn node(mut self, name: String, event: NodeEvent) -> Self {
+        if self.nodes == NodeList::Empty {
+            self.nodes = NodeList::Open;
+        }
+        let may_add = event == NodeEvent::Up || self.nodes == NodeList::Open;
+        self.state(Fact::Node { name, event, may_add })
     }
 
-    fn condition(self, name: String, node: String, condition: Condition) -> Self {
-        self.state(Fact::Resource { name, node, condition })
+    fn condition(mut self, name: String, node: String, condition: Condition) -> Self {
+        if self.nodes == NodeList::Open {
+            self.nodes = NodeList::Closed;
+        }
+        self.state(Fact::Resource { name, node, condition, date: Date::default() })
     }
 }

@@ -34,7 +34,52 @@ pub enum ClusterError {
     /// A name or value has a character that a CIB cannot hold.
     #[error(transparent)]
     Text(#[from] TextError),
-    /// `crm configure` refuses it: a wrong text, a name that is taken, a service in two groups.
+    /// A call declares something under a name that something else has, such as a service with another agent.
+    #[error("the name '{name}' is taken by {owner}; remove that first")]
+    #[non_exhaustive]
+    NameTaken {
+        /// The name in the call.
+        name: String,
+        /// What has the name, such as "a group".
+        owner: String,
+    },
+    /// A call puts a resource into a group or clone, but it is in another one.
+    #[error("'{resource}' is already in '{container}'")]
+    #[non_exhaustive]
+    AlreadyContained {
+        /// The resource.
+        resource: String,
+        /// The group or clone that it is in.
+        container: String,
+    },
+    /// The agent of a service is not of the form `ocf:PROVIDER:TYPE` or `CLASS:TYPE`.
+    #[error("'{agent}', of '{service}', is not an agent such as ocf:heartbeat:nginx or systemd:nginx")]
+    #[non_exhaustive]
+    InvalidAgent {
+        /// The service.
+        service: String,
+        /// The agent in the call.
+        agent: String,
+    },
+    /// A call names an attribute that no node has.
+    #[error("no node has the attribute '{name}'")]
+    #[non_exhaustive]
+    UnknownAttribute {
+        /// The name in the call.
+        name: String,
+    },
+    /// What [`to_cib`](crate::Cluster::to_cib) has added to the status was changed, and cannot be read.
+    #[error("line {line}: the attribute '{attribute}' of <{element}> in the saved state is missing or invalid")]
+    #[non_exhaustive]
+    Damaged {
+        /// The name of the element.
+        element: String,
+        /// The name of the attribute.
+        attribute: String,
+        /// The line of the element in the text.
+        line: u32,
+    },
+    /// `crm configure` refuses a text. Each message has its line.
     #[error(transparent)]
     Refused(#[from] ConfigureError),
     /// The CIB does not follow its schema.

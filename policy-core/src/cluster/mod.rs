@@ -1,36 +1,55 @@
 //! A cluster that is described with calls, with the text of `crm configure`, or by its CIB.
 
+mod agenda;
+mod build;
 mod configuration;
 mod declaration;
 mod describe;
 mod encoding;
 mod error;
+mod fencing;
+mod history;
+mod inventory;
+mod memory;
+mod monitors;
 mod names;
+mod progress;
+mod promotion;
 mod removal;
 mod settings;
+mod state;
 mod status;
 mod text;
 mod time;
+mod zones;
 
 pub use encoding::{decode_name, encode_name};
 pub use error::ClusterError;
+pub use inventory::{Node, NodeState, Service};
+pub use progress::{Role, StepResult};
+pub(crate) use state::{Situation, State};
 pub use time::Time;
 
-use crate::display::simulate::Target;
 use crate::{Plan, prepare};
 use cib_core::Document;
-use declaration::{Declaration, Edit, Fact};
+use declaration::{Call, Fact, NodeEvent};
 use error::require;
 use names::Names;
-use std::sync::Arc;
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
+use std::sync::{Arc, OnceLock};
+use time::Date;
 
 /// The score that means "must"; its negative means "never".
 pub const INFINITY: i32 = 1_000_000;
 
 /// Nodes, services, the constraints between them, and what runs where at the moment: all that a [`Plan`] is made from.
 ///
-/// Calls can come in any order; of two that set the same thing, the later one counts. None of them fails:
-/// [`plan`](Self::plan) reports mistakes. Where a *resource* is asked for, name a service, a group or a clone.
+/// The calls that configure can come in any order. Of two that set the same thing, the later one counts, and repeating
+/// one changes nothing. No call fails: [`plan`](Self::plan) reports mistakes. Where a *resource* is asked for, name a
+/// service, a group or a clone.
+///
+/// A program that carries out plans reports each step with [`begun`](Self::begun) and [`ended`](Self::ended). It saves
+/// the cluster with `serde` or [`to_cib`](Self::to_cib).
 ///
 /// ```
 /// use policy_core::Cluster;
@@ -54,11 +73,13 @@ pub const INFINITY: i32 = 1_000_000;
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Cluster {
-    /// The document that the declarations and facts are added to.
-    base: Arc<Document>,
-    origin: Origin,
-    declarations: Vec<Declaration>,
-    facts: Vec<Fact>,
+    /// The state that the calls are added to.
+    base: State,
+    calls: Vec<Call>,
+    /// The base with all calls, once a plan has needed that. The next call makes it the base, so that calls do not pile
+    /// up.
+    planned: OnceLock<State>,
+    nodes: NodeList,
 }
 
 /// The source of a cluster's description, which determines the defaults.
@@ -66,14 +87,25 @@ pub struct Cluster {
 enum Origin {
     Calls,
     Text,
+    /// A real cluster.
     Cib,
+    /// A running node, whose configuration is being changed.
+    Change,
 }
 
 impl Origin {
-    /// Turns fencing off if that is the default for this configuration. Returns whether it did.
-    fn assume_fencing_off(self, cib: &mut Document) -> bool {
-        self == Origin::Calls && settings::fence_only_with_device(cib)
+    /// Whether there are no real nodes and agents that could report their states and scores.
+    fn is_described(self) -> bool {
+        matches!(self, Origin::Calls | Origin::Text)
     }
+}
+
+/// How far the first list of nodes has come. After its end, only [`Cluster::online`] adds a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum NodeList {
+    Empty,
+    Open,
+    Closed,
 }
 
 impl Default for Cluster {
@@ -84,10 +116,11 @@ impl Default for Cluster {
 
 /// # Input and output
 impl Cluster {
-    /// A cluster without nodes and services. It has quorum, and fencing is off unless it gets a
-    /// [`fence_device`](Self::fence_device).
+    /// A cluster without nodes and services. It has quorum. Unless it gets a [`fence_device`](Self::fence_device), the
+    /// services of a [`lost`](Self::lost) node wait until that is declared [`fenced`](Self::fenced).
     pub fn new() -> Cluster {
-        Cluster::of(cib_core::cib::empty(None, 1), Origin::Calls).quorum(true)
+        let cluster = Cluster::of(State::new(cib_core::cib::empty(None, 1), Origin::Calls));
+        Cluster { nodes: NodeList::Empty, ..cluster }.quorum(true)
     }
 
     /// The cluster that a text of `crm configure` describes. Its nodes are online, and nothing runs yet. As in a real
@@ -96,25 +129,29 @@ impl Cluster {
     /// # Errors
     /// [`ClusterError::Refused`] with the messages of `crm`.
     pub fn from_crm(text: &str) -> Result<Cluster, ClusterError> {
-        Ok(Cluster::of(text::read(text)?, Origin::Text).quorum(true))
+        let mut cib = text::read(text)?;
+        let origin = if fencing::forget_assumption(&mut cib) { Origin::Calls } else { Origin::Text };
+        Ok(Cluster::of(State::new(cib, origin)).quorum(true))
     }
 
-    /// A real cluster with its status, as `cibadmin --query` prints it: `Cluster::from_cib(xml.parse()?)`. Older
-    /// schemas are upgraded.
+    /// A cluster that [`to_cib`](Self::to_cib) has saved, or a real one with its status, as `cibadmin --query` prints
+    /// it: `Cluster::from_cib(xml.parse()?)`. Older schemas are upgraded.
     ///
     /// # Errors
-    /// [`ClusterError::Invalid`] if the document does not follow its schema.
+    /// [`ClusterError::Invalid`] if the document does not follow its schema, and [`ClusterError::Damaged`] if the saved
+    /// steps cannot be read.
     pub fn from_cib(mut cib: Document) -> Result<Cluster, ClusterError> {
         cib.drop_text();
-        Ok(Cluster::of(prepare(cib)?, Origin::Cib))
+        Ok(Cluster::of(State::restore(prepare(cib)?)?).state(Fact::Undated(Date::default())))
     }
 
-    fn of(cib: Document, origin: Origin) -> Cluster {
-        Cluster { base: Arc::new(cib), origin, declarations: Vec::new(), facts: Vec::new() }
+    pub(crate) fn of(base: State) -> Cluster {
+        Cluster { base, calls: Vec::new(), planned: OnceLock::new(), nodes: NodeList::Closed }
     }
 
     /// Decides what is to run where, and the steps that lead there. `now` is a `SystemTime` or seconds since 1970; it
-    /// matters for rules with dates, which are read in UTC, and for failures that expire.
+    /// matters for rules with dates, which are read in UTC, and for failures that expire. A failure that was declared
+    /// without a time gets that of the first plan after it.
     ///
     /// It is the plan that a running node would execute: that of [`plan_transition`](crate::plan_transition).
     ///
@@ -124,11 +161,12 @@ impl Cluster {
     /// among [`Plan::problems`].
     pub fn plan(&self, now: impl Into<Time>) -> Result<Plan, ClusterError> {
         let Time(now) = now.into();
-        let (cib, resume) = self.build(now)?;
-        Ok(Plan::new(cib, now, resume)?)
+        let state = self.build(Some(now))?;
+        Plan::new(self.planned.get_or_init(|| state), now)
     }
 
-    /// The configuration as a text for `crm configure load`, passwords included. It has no status.
+    /// The configuration as a text for `crm configure load`, passwords included. It has no status. Without a fence
+    /// device it turns fencing off, because nobody could tell a real cluster that a node is [`fenced`](Self::fenced).
     ///
     /// The order of resources breaks ties in placement, so the text keeps it. Where the language cannot, as for a
     /// service after a group, a final comment records the order. Only [`from_crm`](Self::from_crm) reads it.
@@ -136,16 +174,21 @@ impl Cluster {
     /// # Errors
     /// As [`plan`](Self::plan).
     pub fn to_crm(&self) -> Result<String, ClusterError> {
-        Ok(text::write(&self.to_cib()?))
+        let State { cib, origin } = self.build(None)?;
+        let mut cib = Arc::unwrap_or_clone(cib);
+        if fencing::is_left_to_caller(&cib, origin) {
+            fencing::assume_off(&mut cib);
+        }
+        Ok(text::write(&cib))
     }
 
-    /// Configuration and status as a CIB, for `cibadmin`, `crm_simulate` or [`schedule`](crate::schedule). Failures
-    /// that calls have declared are dated 1970.
+    /// The whole state as a CIB, with the steps under way. [`from_cib`](Self::from_cib) restores it without loss, and
+    /// `cibadmin`, `crm_simulate` and [`plan_transition`](crate::plan_transition) can read it.
     ///
     /// # Errors
     /// As [`plan`](Self::plan).
     pub fn to_cib(&self) -> Result<Document, ClusterError> {
-        Ok(self.build(0)?.0)
+        self.build(None)?.save()
     }
 
     /// The CIB of a running cluster with the configuration that `change` gives it. Its schema stays as it is.
@@ -155,19 +198,22 @@ impl Cluster {
         now: impl Into<Time>,
         change: impl FnOnce(Cluster) -> Cluster,
     ) -> Result<Document, ClusterError> {
-        let before = Cluster::of(cib.clone(), Origin::Cib);
+        let before = Cluster::of(State::new(cib.clone(), Origin::Change));
         let after = change(before.clone());
-        require(Arc::ptr_eq(&before.base, &after.base), "another cluster", "the one that the change was given")?;
+        let is_same = Arc::ptr_eq(&before.base.cib, &after.base.cib);
+        require(is_same, "another cluster", "the one that the change was given")?;
         let names = Names::of(cib);
-        for fact in &after.facts {
+        for fact in after.calls.iter().filter_map(Call::fact) {
             let state = match fact {
                 // `online` and `standby` also set an attribute.
-                Fact::Node { name, state: Target::Up } => {
+                Fact::Node { name, event: NodeEvent::Up | NodeEvent::Named, .. } => {
                     names.node(name)?;
                     continue;
                 }
                 Fact::Node { name, .. } | Fact::Resource { name, .. } => format!("the state of {name}"),
+                Fact::Step { step, .. } => step.to_string(),
                 Fact::Quorum(_) => "quorum".to_owned(),
+                Fact::Undated(_) => continue,
             };
             require(
                 false,
@@ -176,49 +222,29 @@ impl Cluster {
             )?;
         }
         let mut cib = cib.clone();
-        configuration::write(&mut cib, &after.declarations, Origin::Cib, now.into().0)?;
+        configuration::write(&mut cib, &after.calls, Origin::Change, now.into().0)?;
         Ok(cib)
     }
 
-    /// The CIB, and the function that makes a cluster of it again, or of a later state of it.
-    fn build(&self, now: i64) -> Result<(Document, impl FnOnce(Document) -> Cluster + use<>), ClusterError> {
-        let mut base = Document::clone(&self.base);
-        let (mut declared, mut stated) = (0, 0);
-        // The state of a node or resource can be recorded only while it is configured, so before its removal.
-        for (at, declaration) in self.declarations.iter().enumerate() {
-            let Declaration::Edit(edit @ Edit::Remove { earlier_facts, .. }) = declaration else { continue };
-            let (declarations, facts) = (&self.declarations[declared..at], &self.facts[stated..*earlier_facts]);
-            if !declarations.is_empty() || !facts.is_empty() {
-                // Later calls may supply what is missing. If not, the error is reported below.
-                let Ok((cib, resume)) = self.write(base.clone(), declarations, facts, now) else { continue };
-                base = Arc::unwrap_or_clone(resume(cib).base);
-            }
-            configuration::edit(&mut base, edit, self.origin, now)?;
-            (declared, stated) = (at + 1, *earlier_facts);
+    fn push(&mut self, call: Call) {
+        // A change of a running node needs all its calls.
+        if let Some(planned) = self.planned.take().filter(|it| it.origin != Origin::Change) {
+            (self.base, self.calls) = (planned, Vec::new());
         }
-        self.write(base, &self.declarations[declared..], &self.facts[stated..], now)
+        self.calls.push(call);
     }
+}
 
-    /// As [`build`](Self::build), for some of the calls.
-    fn write(
-        &self,
-        mut cib: Document,
-        declarations: &[Declaration],
-        facts: &[Fact],
-        now: i64,
-    ) -> Result<(Document, impl FnOnce(Document) -> Cluster + use<>), ClusterError> {
-        let origin = self.origin;
-        status::add_nodes(&mut cib, facts)?;
-        configuration::write(&mut cib, declarations, origin, now)?;
-        let fencing_assumed_off = origin.assume_fencing_off(&mut cib);
-        let mut cib = prepare(cib)?;
-        status::write(&mut cib, facts, origin, now)?;
-        Ok((cib, move |mut later| {
-            // The cluster may still get a device.
-            if fencing_assumed_off {
-                settings::leave_fencing_open(&mut later);
-            }
-            Cluster::of(later, origin)
-        }))
+/// A cluster is serialised as the text of [`Cluster::to_cib`], which later releases can read.
+impl Serialize for Cluster {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(&self.to_cib().map_err(ser::Error::custom)?.write())
+    }
+}
+
+impl<'de> Deserialize<'de> for Cluster {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Cluster, D::Error> {
+        let cib = String::deserialize(deserializer)?.parse().map_err(de::Error::custom)?;
+        Cluster::from_cib(cib).map_err(de::Error::custom)
     }
 }

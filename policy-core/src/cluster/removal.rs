@@ -1,7 +1,8 @@
 //! Keeps an edit from removing a node on which services may run. No plan could stop them or fence that node.
 
+use super::memory::Memory;
 use super::names::Names;
-use super::{ClusterError, Origin};
+use super::{ClusterError, Origin, fencing};
 use crate::Options;
 use crate::display::report::displayed_id;
 use crate::scheduler::model::{Model, NodeFlags, NodeIx};
@@ -17,7 +18,7 @@ pub(super) fn retire_nodes(
     if Names::of(&before).node_ids(&before).is_subset(&Names::of(after).node_ids(after)) {
         return Ok(());
     }
-    origin.assume_fencing_off(&mut before);
+    fencing::add_default(&mut before, origin, now)?;
     let (old, new) = (Model::read(&before, &Options::at(now))?, Model::read(after, &Options::at(now))?);
     for node in old.nodes_in_order() {
         let name = old.node_name(node);
@@ -27,7 +28,8 @@ pub(super) fn retire_nodes(
             continue;
         }
         let needs_fencing = old.options.fencing_enabled && old[node].unclean() && old[node].is(NodeFlags::SEEN);
-        if needs_fencing || !services.is_empty() {
+        let is_busy = Memory::read(&before)?.agenda.under_way().any(|step| step.node() == Some(name));
+        if needs_fencing || is_busy || !services.is_empty() {
             return Err(ClusterError::NodeInUse { name: name.into(), services });
         }
         if let Some(state) = state(&old, after, node) {

@@ -4,6 +4,7 @@ use super::ClusterError;
 use super::declaration::{Set, Setting};
 use super::error::require;
 use super::names::{Names, clone_around, within};
+use crate::scheduler::config::values::{expected_of_meta, is_resource_meta};
 use cib_core::options::cluster_option;
 use cib_core::xml::check_text;
 use cib_core::xml::sanitize_id;
@@ -12,26 +13,6 @@ use rustc_hash::FxHashSet;
 
 const ACTIONS: [&str; 10] =
     ["start", "stop", "monitor", "promote", "demote", "notify", "migrate_to", "migrate_from", "reload", "reload-agent"];
-
-pub(super) fn write(cib: &mut Document, settings: &[&Setting]) -> Result<(), ClusterError> {
-    let mut sets = Sets::new(cib);
-    settings.iter().try_for_each(|setting| sets.write(setting))
-}
-
-/// Turns fencing off where nothing could fence, unless the configuration says whether it wants it. Returns whether it
-/// did.
-pub(super) fn fence_only_with_device(cib: &mut Document) -> bool {
-    let has_device = within(cib, "resources").any(|n| cib.attr(n, "class") == Some("stonith"));
-    !has_device && Sets::new(cib).option_unless_set("fencing-enabled", "false")
-}
-
-/// Undoes [`fence_only_with_device`].
-pub(super) fn leave_fencing_open(cib: &mut Document) {
-    let pair = within(cib, "crm_config").find(|&n| cib.attr(n, "name") == Some("fencing-enabled"));
-    if let Some(pair) = pair {
-        cib.remove(cib.parent(pair).filter(|&set| cib.nodes(set).count() == 1).unwrap_or(pair));
-    }
-}
 
 /// Replaces the invalid ids that `crm configure` derives from names such as `host:1` or `example.org/gpu`.
 pub(super) fn repair_ids(cib: &mut Document) {
@@ -52,16 +33,23 @@ pub(super) fn section(cib: &mut Document, name: &str) -> XmlNode {
         .fold(root, |at, name| cib.child(at, name).unwrap_or_else(|| cib.append(at, name)))
 }
 
-struct Sets<'a> {
-    cib: &'a mut Document,
-    names: Names,
-    ids: FxHashSet<String>,
+pub(super) struct Sets<'a> {
+    pub(super) cib: &'a mut Document,
+    pub(super) names: Names,
+    pub(super) ids: FxHashSet<String>,
 }
 
 impl<'a> Sets<'a> {
-    fn new(cib: &'a mut Document) -> Self {
+    pub(super) fn new(cib: &'a mut Document) -> Self {
         let all = cib.child(cib.root(), "configuration").into_iter().flat_map(|top| cib.descendants(top));
         Sets { names: Names::of(cib), ids: all.filter_map(|n| cib.id(n)).map(str::to_owned).collect(), cib }
+    }
+
+    /// Writes the settings. Those that refer to the attributes of nodes come last.
+    pub(super) fn write_all(&mut self, settings: &[&Setting]) -> Result<(), ClusterError> {
+        let (late, early): (Vec<_>, Vec<_>) =
+            settings.iter().partition(|it| matches!(it.set, Set::OnlyOn(_) | Set::Spread(_)));
+        early.into_iter().chain(late).try_for_each(|setting: &Setting| self.write(setting))
     }
 
     fn write(&mut self, Setting { set, name, value }: &Setting) -> Result<(), ClusterError> {
@@ -72,7 +60,15 @@ impl<'a> Sets<'a> {
             Set::Options => return self.checked_option(name, value),
             Set::Defaults => (section(self.cib, "rsc_defaults"), "meta_attributes"),
             Set::Parameters(resource) => (self.names.resource(resource)?, "instance_attributes"),
-            Set::Meta(resource) => (self.names.resource(resource)?, "meta_attributes"),
+            Set::Meta(resource) => {
+                require(is_resource_meta(name), name, "a meta-attribute of resources")?;
+                if let Some(expected) = expected_of_meta(name, value) {
+                    return require(false, value, &format!("a value of {name}: {expected}"));
+                }
+                (self.names.resource(resource)?, "meta_attributes")
+            }
+            Set::OnlyOn(resource) => return self.only_on(resource, name, value),
+            Set::Spread(resource) => return self.spread(resource, value, name),
             Set::CloneMeta(resource) => {
                 let clone = clone_around(self.cib, self.names.resource(resource)?);
                 let Some(clone) = clone else { return require(false, resource, "a clone") };
@@ -130,12 +126,10 @@ impl<'a> Sets<'a> {
         Ok(())
     }
 
-    fn option_unless_set(&mut self, name: &str, value: &str) -> bool {
-        let was_unset = self.spelling(name).is_none();
-        if was_unset {
+    fn option_unless_set(&mut self, name: &str, value: &str) {
+        if self.spelling(name).is_none() {
             self.option(name, value);
         }
-        was_unset
     }
 
     fn option(&mut self, name: &str, value: &str) {
@@ -185,7 +179,10 @@ impl<'a> Sets<'a> {
         set
     }
 
-    fn identify(&mut self, element: XmlNode, wanted: &str) {
+    pub(super) fn identify(&mut self, element: XmlNode, wanted: &str) {
+        if let Some(old) = self.cib.id(element) {
+            self.ids.remove(old);
+        }
         let number = if wanted.starts_with(|c: char| c.is_ascii_digit()) { "num-" } else { "" };
         let wanted = sanitize_id(&format!("{number}{wanted}"));
         let mut candidates = [wanted.clone()].into_iter().chain((0u32..).map(|number| format!("{wanted}-{number}")));

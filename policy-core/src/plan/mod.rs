@@ -2,31 +2,33 @@
 
 mod capacity;
 mod change;
+mod outage;
 mod places;
 mod problem;
 mod step;
 mod summary;
+mod why;
 
 pub use change::Change;
+pub(crate) use places::Places;
 pub use places::{Difference, Place, Shift};
-pub use problem::{Circle, Problem};
-pub use step::Step;
+pub use problem::{Circle, Misconfiguration, Omission, Problem};
+pub(crate) use step::stages;
+pub use step::{Notice, Step};
+pub use why::{Verdict, Why};
 
-use crate::display::report::{self, Report};
-use crate::display::simulate::{Copy, execute_compact};
-use crate::scheduler::graph::sequence::Sequence;
+use crate::cluster::{Situation, State};
 use crate::scheduler::model::{Model, Wants};
-use crate::{Cluster, Error, Options, PlanContext, TransitionPlan, plan_transition};
-use cib_core::Document;
+use crate::{Cluster, ClusterError, Options};
 use core::fmt;
-use places::{Places, joined};
+use places::joined;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Where everything will run, what changes, and the steps that lead there. [`Cluster::plan`] makes it.
 ///
 /// It is displayed as its fencing, changes and problems, one in a line. For scores and the transition graph,
-/// give [`Cluster::to_cib`] to [`plan_transition`].
+/// give [`Cluster::to_cib`] to [`plan_transition`](crate::plan_transition).
 ///
 /// ```
 /// use policy_core::{Change, Cluster};
@@ -41,7 +43,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 ///     }
 /// }
 /// let steps: Vec<String> = plan.steps().iter().map(|step| step.to_string()).collect();
-/// assert_eq!(steps, ["probe db on m1", "stop db on m2", "start db on m1"]);
+/// assert_eq!(steps, ["probe db on m1", "stop db on m2", "start db on m1", "monitor db on m1 every 10s"]);
 /// # Ok::<(), policy_core::ClusterError>(())
 /// ```
 #[derive(Clone)]
@@ -51,53 +53,98 @@ pub struct Plan {
     steps: Vec<Step>,
     /// The number of steps in each stage.
     stages: Vec<usize>,
+    ready: Vec<Step>,
+    under_way: Vec<Step>,
+    monitors: Vec<Step>,
     problems: Vec<Problem>,
     valid_until: Option<SystemTime>,
     input: Arc<Input>,
-    applied: Cluster,
+    applied: State,
+}
+
+/// Where the execution of plans stands.
+pub(crate) struct Progress {
+    /// The steps that have not begun.
+    pub(crate) stages: Vec<Vec<Step>>,
+    pub(crate) ready: Vec<Step>,
+    pub(crate) under_way: Vec<Step>,
+    pub(crate) monitors: Vec<Step>,
 }
 
 /// What the plan was made from. Recording reasons takes time, so it is scheduled again when somebody asks for them.
 struct Input {
-    cib: Document,
-    options: Options,
+    state: State,
+    /// The cluster when the steps under way have succeeded.
+    situation: Situation,
+    now: i64,
     with_reasons: OnceLock<Option<Model>>,
     places: OnceLock<Places>,
 }
 
+impl Input {
+    fn places(&self) -> &Places {
+        self.places.get_or_init(|| self.state.model(self.now).map(|m| Places::read(&m)).unwrap_or_default())
+    }
+}
+
 impl Plan {
-    pub(crate) fn new(cib: Document, now: i64, resume: impl FnOnce(Document) -> Cluster) -> Result<Plan, Error> {
-        let options = Options::at(now);
-        let mut transition = plan_transition(&cib, &PlanContext::default(), &options)?;
+    pub(crate) fn new(state: &State, now: i64) -> Result<Plan, ClusterError> {
+        let outlook = state.outlook(now)?;
+        let situation = outlook.situation(now)?;
+        let input =
+            Input { state: state.clone(), situation, now, with_reasons: OnceLock::new(), places: OnceLock::new() };
+        let Situation { cib, unfenced, .. } = &input.situation;
+        let mut transition = input.situation.plan(&Options::at(now))?;
         let stuck = step::Stuck::of(&transition.model, &transition.cycles);
         let (changes, left_out) = summary::changes(&mut transition, &stuck.actions);
-        let TransitionPlan { model, graph, .. } = transition;
-        let sequence = Sequence::of(&graph);
-        let stages = step::stages(&graph, &sequence);
+        let model = &transition.model;
 
-        let cycles = if stuck.cycles.is_empty() { problem::ordering_cycles(&cib) } else { stuck.cycles };
+        let cycles = if stuck.cycles.is_empty() { problem::ordering_cycles(cib) } else { stuck.cycles };
         let mut problems: Vec<Problem> = cycles.into_iter().map(Problem::Circle).collect();
-        problems
-            .extend(problem::unknown_nodes(&cib, &model).into_iter().chain(problem::configuration_problems(&model)));
-        problems.extend(problem::services_on_unknown_nodes(&cib, &model));
-        problems.extend(problem::blocked_services(&model).chain(left_out));
+        problems.extend(unfenced.iter().map(|node| Problem::Unfenced { node: node.clone() }));
+        problems.extend(problem::unknown_nodes(cib, model).into_iter().chain(problem::configuration_problems(model)));
+        problems.extend(problem::services_on_unknown_nodes(cib, model));
+        problems.extend(problem::blocked_services(model).chain(left_out));
 
-        let mut after = cib.clone();
-        execute_compact(&mut Copy::new(&mut after, now, false), &model, &graph, &[], &mut Report::new());
-        Copy::new(&mut after, now, false).tidy_up(&model, sequence.order.iter().map(|&at| &graph.steps[at].action));
-        let result = Model::read(&after, &options)?;
+        let (applied, result) = outlook.after(model, &transition.graph, now)?;
+        let places = Places::read(&result);
         problems.extend(capacity::problems(&result));
-        let expiry = graph.header.recheck_by;
+        problems.extend(outage::without_room(model, &changes, &places, &problems));
+        let is_scored = |clone: &str| !state.has_agents() || !input.places().of(clone).is_empty();
+        problems.extend(outage::without_primary(&result, &problems, is_scored));
+
+        let expiry = transition.graph.header.recheck_by;
+        let Progress { stages, ready, under_way, monitors } = state.progress(transition, cib, now)?;
         Ok(Plan {
-            places: Places::read(&result),
+            places,
             changes,
             stages: stages.iter().map(Vec::len).collect(),
             steps: stages.into_iter().flatten().chain(stuck.steps).collect(),
+            ready,
+            under_way,
+            monitors,
             problems,
             valid_until: expiry.and_then(|at| UNIX_EPOCH.checked_add(Duration::from_secs(at.try_into().ok()?))),
-            input: Arc::new(Input { cib, options, with_reasons: OnceLock::new(), places: OnceLock::new() }),
-            applied: resume(after),
+            input: Arc::new(input),
+            applied,
         })
+    }
+
+    /// The steps that may begin now, all at the same time. Report each with [`Cluster::begun`] and [`Cluster::ended`],
+    /// and plan again. The cluster is at rest when none is ready and none is [under way](Self::under_way).
+    pub fn ready(&self) -> impl ExactSizeIterator<Item = &Step> {
+        self.ready.iter()
+    }
+
+    /// The steps that have [begun](Cluster::begun) and not ended. The rest of the plan assumes that they succeed. A
+    /// program that has restored its cluster must still report their results.
+    pub fn under_way(&self) -> impl ExactSizeIterator<Item = &Step> {
+        self.under_way.iter()
+    }
+
+    /// The [`Step::Monitor`]s that have begun and are still in effect. Report their checks with [`Cluster::ended`].
+    pub fn monitors(&self) -> impl ExactSizeIterator<Item = &Step> {
+        self.monitors.iter()
     }
 
     /// The node on which a service or group runs when all steps are taken; `None` if it will not run, or is not known.
@@ -141,8 +188,7 @@ impl Plan {
     /// fenced yet.
     #[must_use]
     pub fn running(&self, resource: &str) -> &[Place] {
-        let Input { cib, options, places, .. } = &*self.input;
-        places.get_or_init(|| Model::read(cib, options).map(|m| Places::read(&m)).unwrap_or_default()).of(resource)
+        self.input.places().of(resource)
     }
 
     /// When to plan again if nothing else happens, because a failure expires or a rule with dates changes its result.
@@ -168,7 +214,8 @@ impl Plan {
         &self.changes
     }
 
-    /// All steps, each after those that it waits for. Steps that a cycle blocks come last, as [`Step::Never`].
+    /// All steps that have not begun, each after those that it waits for. Steps that a cycle blocks come last, as
+    /// [`Step::Never`].
     #[must_use]
     pub fn steps(&self) -> &[Step] {
         &self.steps
@@ -180,28 +227,21 @@ impl Plan {
         self.stages.iter().scan(self.steps(), |rest, &count| rest.split_off(..count))
     }
 
-    /// Ordering cycles, constraints without effect, exceeded capacities and blocked changes. Empty for a sound cluster.
+    /// Ordering cycles, constraints without effect, exceeded capacities, blocked changes and unwanted outages. Empty
+    /// for a sound cluster.
     #[must_use]
     pub fn problems(&self) -> &[Problem] {
         &self.problems
     }
 
-    /// Says in sentences why a resource is placed where it is and not on the other nodes, or why it does not run;
-    /// `None` if it is not known.
+    /// Why a resource is placed where it is and not on the other nodes, or why it does not run; `None` if it is not
+    /// known.
     #[must_use]
-    pub fn why(&self, resource: &str) -> Option<String> {
-        let Input { cib, options, with_reasons, .. } = &*self.input;
-        let schedule = || {
-            let options = Options { wants: Wants { trace: true, ..Wants::default() }, ..options.clone() };
-            Some(plan_transition(cib, &PlanContext::default(), &options).ok()?.model)
-        };
-        let m = with_reasons.get_or_init(schedule).as_ref()?;
-        let all = m.top.iter().flat_map(|&top| m.family(top));
-        let copies = all.filter(|&r| m.text(m[r].xml_id) == resource || m.id(r) == resource);
-        let mut text = copies.map(|r| report::why(m, r, None)).reduce(|text, more| text + &more)?;
-        let stuck = self.steps.iter().filter(|step| stuck_service(step) == Some(resource));
-        text.extend(stuck.map(|step| format!("  But the cluster {step}.\n")));
-        Some(text)
+    pub fn why(&self, resource: &str) -> Option<Why> {
+        let Input { situation, now, with_reasons, .. } = &*self.input;
+        let options = Options { wants: Wants { trace: true, ..Wants::default() }, ..Options::at(*now) };
+        let m = with_reasons.get_or_init(|| Some(situation.plan(&options).ok()?.model)).as_ref()?;
+        Why::of(m, resource, &self.steps)
     }
 
     /// The services that end up elsewhere, or in another role, than with an earlier plan.
@@ -212,17 +252,7 @@ impl Plan {
 
     /// The cluster as it is when all steps have succeeded. Declare further events, and plan again.
     pub fn apply(&self) -> Cluster {
-        self.applied.clone()
-    }
-}
-
-/// The service that a step would start, stop, promote or demote, if it could run.
-fn stuck_service(step: &Step) -> Option<&str> {
-    let Step::Never { step, .. } = step else { return None };
-    match &**step {
-        Step::Start { service, .. } | Step::Stop { service, .. } => Some(service),
-        Step::Promote { service, .. } | Step::Demote { service, .. } => Some(service),
-        _ => None,
+        Cluster::of(self.applied.clone())
     }
 }
 
@@ -230,6 +260,7 @@ fn stuck_service(step: &Step) -> Option<&str> {
 impl PartialEq for Plan {
     fn eq(&self, other: &Plan) -> bool {
         (&self.steps, &self.problems, &self.places) == (&other.steps, &other.problems, &other.places)
+            && (&self.ready, &self.under_way, &self.monitors) == (&other.ready, &other.under_way, &other.monitors)
     }
 }
 

@@ -25,14 +25,14 @@ impl Place {
 
 /// The places of all resources, by their configured names.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Places {
+pub(crate) struct Places {
     pub(super) services: BTreeMap<String, Vec<Place>>,
     /// Groups, clones and bundles, and the numbered copies of unique clones.
     others: BTreeMap<String, Vec<Place>>,
 }
 
 impl Places {
-    pub(super) fn read(m: &Model) -> Places {
+    pub(crate) fn read(m: &Model) -> Places {
         let mut places = Places::default();
         for r in m.top.iter().flat_map(|&top| m.leaves(top)) {
             if m[r].is(ResourceFlags::REMOVED) && m[r].active.is_empty() {
@@ -51,7 +51,7 @@ impl Places {
         places
     }
 
-    pub(super) fn of(&self, resource: &str) -> &[Place] {
+    pub(crate) fn of(&self, resource: &str) -> &[Place] {
         self.services.get(resource).or(self.others.get(resource)).map_or(&[], Vec::as_slice)
     }
 

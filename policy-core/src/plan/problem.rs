@@ -1,12 +1,13 @@
 //! What keeps a plan from doing all that the configuration asks for.
 
-use super::Change;
+use super::{Change, Step};
 use crate::display::report::displayed_id;
 use crate::scheduler::graph::sequence::Sequence;
-use crate::scheduler::model::{Level, Model, ResourceFlags};
+use crate::scheduler::model::{Level, Message, Model, ResourceFlags};
 use cib_core::crmsh::Running;
 use cib_core::{Document, XmlNode};
 use core::fmt;
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -31,17 +32,111 @@ pub enum Problem {
         /// Why the change is needed or what it waits for, if that is known.
         reason: Option<String>,
     },
-    /// An error or a warning about the configuration, as `crm_verify` gives it, or a capacity that is not kept.
-    Configuration(String),
-    /// Steps are left out for a reason that no blocked change gives: an action is still under way, or one such as a
-    /// monitor or an unfencing is blocked.
-    Incomplete(String),
+    /// The configuration has a mistake, or is not kept.
+    Configuration(Misconfiguration),
+    /// Steps are left out for a reason that no blocked change gives.
+    Incomplete(Omission),
+    /// Without a fence device, the services of a node wait until it is declared [`fenced`](crate::Cluster::fenced).
+    Unfenced {
+        /// The node.
+        node: String,
+    },
+    /// A node is being drained, and a service is stopped because no other node can take it.
+    NoRoom {
+        /// The service.
+        service: String,
+        /// Where the service runs.
+        on: String,
+    },
+    /// A promotable clone runs, but no copy may be promoted. See [`promotion_score`](crate::Cluster::promotion_score).
+    NoPrimary {
+        /// The clone.
+        clone: String,
+    },
+}
+
+/// What is wrong in a [`Problem::Configuration`].
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum Misconfiguration {
+    /// The status shows a service on a node that is not configured. The steps ignore that copy.
+    #[error("{service} may still run on '{node}', which is not configured; stop it there first")]
+    ServiceOnUnknownNode {
+        /// The service.
+        service: String,
+        /// The node.
+        node: String,
+    },
+    /// A capacity or a need is too large, or is not a whole number.
+    #[error("{owner} has {what}={amount}, but amounts must be whole numbers up to {}", i32::MAX)]
+    InvalidAmount {
+        /// The node or service.
+        owner: String,
+        /// What is measured, such as `cpu`.
+        what: String,
+        /// The configured amount.
+        amount: String,
+    },
+    /// The services on a node need more than it has, as unmanaged ones can.
+    #[error(
+        "the services on {node} need {what}={needed}, but it has {capacity}{}",
+        if *enforced { "" } else { "; placement-strategy=default ignores capacity" }
+    )]
+    OverCapacity {
+        /// The node.
+        node: String,
+        /// What is measured, such as `cpu`.
+        what: String,
+        /// The sum of the needs.
+        needed: i64,
+        /// What the node has.
+        capacity: i64,
+        /// Whether the `placement-strategy` considers capacities.
+        enforced: bool,
+    },
+    /// Fencing is on, and there is no fence device, so nothing starts.
+    #[error("nothing starts: fencing is on, and there is no fence device")]
+    NoFenceDevice,
+    /// Any other error that `crm_verify` gives for a text or a CIB. The scheduler ignores that part.
+    #[error("{0}")]
+    Error(String),
+    /// A warning that `crm_verify` gives.
+    #[error("{0}")]
+    Warning(String),
+}
+
+/// Why steps are left out in a [`Problem::Incomplete`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Omission {
+    /// The CIB of a real cluster shows this step as under way.
+    UnderWay(Step),
+    /// A step such as a monitor or an unfencing is blocked.
+    Blocked {
+        /// The step, if it is a single one.
+        step: Option<Step>,
+        /// What is blocked and why, for an administrator.
+        description: String,
+    },
 }
 
 /// An ordering cycle: steps that wait for each other.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(from = "Vec<String>", into = "Vec<String>")]
 #[doc(alias = "Cycle")]
 pub struct Circle(Arc<[String]>);
+
+impl From<Vec<String>> for Circle {
+    fn from(steps: Vec<String>) -> Circle {
+        Circle(steps.into())
+    }
+}
+
+impl From<Circle> for Vec<String> {
+    fn from(cycle: Circle) -> Vec<String> {
+        cycle.0.to_vec()
+    }
+}
 
 impl Circle {
     /// `None` without steps.
@@ -77,17 +172,21 @@ pub(super) fn services_on_unknown_nodes(cib: &Document, m: &Model) -> Vec<Proble
     let (running, mut found) = (Running::new(cib), Vec::new());
     for service in services {
         for (node, _) in running.places(service).iter().filter(|(node, _)| m.node(node).is_none()) {
-            let text = format!("{service} may still run on '{node}', which is not configured; stop it there first");
-            found.push(Problem::Configuration(text));
+            let (service, node) = (service.to_owned(), node.clone());
+            found.push(Problem::Configuration(Misconfiguration::ServiceOnUnknownNode { service, node }));
         }
     }
     found
 }
 
 pub(super) fn configuration_problems(m: &Model) -> impl Iterator<Item = Problem> {
-    let messages =
-        m.messages.iter().filter(|message| matches!(message.level, Level::ConfigError | Level::ConfigWarning));
-    messages.map(|message| Problem::Configuration(message.text.clone()))
+    let mistakes = m.messages.iter().filter_map(|Message { level, text }| match level {
+        Level::ConfigError if text.starts_with(Message::NO_FENCE_DEVICE) => Some(Misconfiguration::NoFenceDevice),
+        Level::ConfigError => Some(Misconfiguration::Error(text.clone())),
+        Level::ConfigWarning => Some(Misconfiguration::Warning(text.clone())),
+        _ => None,
+    });
+    mistakes.map(Problem::Configuration)
 }
 
 /// Services that the cluster leaves alone after a failure. The transition summary has no rows for them.
@@ -118,7 +217,16 @@ pub(super) fn ordering_cycles(cib: &Document) -> Vec<Circle> {
 
 impl fmt::Display for Circle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "ordering cycle: {} after {}", self.0.join(" after "), self.0[0])
+        write!(f, "ordering cycle: {} after {}", self.0.join(" after "), self.0.first().map_or("", String::as_str))
+    }
+}
+
+impl fmt::Display for Omission {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Omission::UnderWay(step) => write!(f, "{step} is under way; plan again when it has ended"),
+            Omission::Blocked { description, .. } => f.write_str(description),
+        }
     }
 }
 
@@ -131,7 +239,15 @@ impl fmt::Display for Problem {
             }
             Problem::Blocked { change, reason: Some(reason) } => write!(f, "cannot {change} ({reason})"),
             Problem::Blocked { change, reason: None } => write!(f, "cannot {change}"),
-            Problem::Configuration(text) | Problem::Incomplete(text) => f.write_str(text),
+            Problem::Configuration(mistake) => mistake.fmt(f),
+            Problem::Incomplete(omission) => omission.fmt(f),
+            Problem::Unfenced { node } => {
+                write!(f, "{node} may still run services; switch it off, and declare it fenced")
+            }
+            Problem::NoRoom { service, on } => write!(f, "{service} stops on {on}, and no other node can take it"),
+            Problem::NoPrimary { clone } => {
+                write!(f, "no copy of {clone} may be promoted; give a promotion score to one that has the data")
+            }
         }
     }
 }

@@ -1,11 +1,13 @@
 //! Divides the needed changes into those that the graph carries out and those that it leaves out.
 
-use super::{Change, Problem};
+use super::{Change, Omission, Problem, Step};
 use crate::TransitionPlan;
 use crate::display::report::displayed_id;
-use crate::scheduler::model::{ActionIx, ResourceFlags, ResourceIx, Task};
+use crate::scheduler::model::{ActionIx, Model, ResourceFlags, ResourceIx, Task};
 use crate::scheduler::planned;
-use std::collections::BTreeSet;
+use crate::scheduler::planner::pending_actions;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 /// The possible changes, and the problems of the others. `stuck` has the actions that an ordering cycle blocks.
 pub(super) fn changes(transition: &mut TransitionPlan, stuck: &BTreeSet<ActionIx>) -> (Vec<Change>, Vec<Problem>) {
@@ -25,11 +27,27 @@ pub(super) fn changes(transition: &mut TransitionPlan, stuck: &BTreeSet<ActionIx
     });
     let reported: BTreeSet<String> = reasons.collect();
     let others = transition.blocked.iter().filter(|text| !reported.iter().any(|reason| text.ends_with(reason)));
-    problems.extend(others.cloned().map(Problem::Incomplete));
-    let pending =
-        transition.pending.iter().map(|action| format!("{action} is under way; plan again when it has ended"));
-    problems.extend(pending.map(Problem::Incomplete));
+    let m = &transition.model;
+    let actions = (0..m.actions.len()).map(ActionIx::new).filter(|&a| m[a].required() && !m[a].runnable());
+    let steps = actions.filter_map(|a| Some((m[a].reason.as_deref()?, Step::of_blocked(m, a)?)));
+    let mut by_reason = BTreeMap::<&str, Vec<Step>>::new();
+    steps.for_each(|(reason, step)| by_reason.entry(reason).or_default().push(step));
+    let blocked = others.map(|text| {
+        let steps = text.split_once(" is blocked: ").and_then(|(_, reason)| by_reason.get(reason));
+        let step = steps.filter(|steps| steps.len() == 1).map(|steps| steps[0].clone());
+        Omission::Blocked { step, description: text.clone() }
+    });
+    problems.extend(blocked.chain(under_way(m).map(Omission::UnderWay)).map(Problem::Incomplete));
     (changes, problems)
+}
+
+/// The steps that are pending in the status.
+fn under_way(m: &Model) -> impl Iterator<Item = Step> {
+    pending_actions(m).into_iter().map(|it| {
+        let (service, on) = (Some(it.primitive.to_owned()), m.node_name(it.node).to_owned());
+        let end = |name: &str| it.places.get(usize::from(name == "migrate_target")).map(|&node| m.node_name(node));
+        Step::named(it.task.text(&m.symbols), service, on, Duration::ZERO, end)
+    })
 }
 
 struct Summary<'a> {

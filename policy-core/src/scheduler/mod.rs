@@ -1,6 +1,7 @@
 //! The scheduler decides what should run where. It is a pure function from a CIB document and a time to a [`Schedule`].
 //!
-//! [`schedule`](fn@schedule) is a sequence of passes, each of which reads the results of the earlier ones:
+//! [`schedule`](crate::pacemaker::schedule) is a sequence of passes, each of which reads the results of the
+//! earlier ones:
 //!
 //! | Pass | Question | Module |
 //! | --- | --- | --- |
@@ -32,7 +33,7 @@ pub(crate) mod planner;
 mod prepare;
 #[doc(hidden)]
 pub mod safety_settings;
-mod schedule;
+pub(crate) mod schedule;
 pub(crate) mod sources;
 pub mod status;
 mod strict;
@@ -42,4 +43,4 @@ mod survivors;
 pub use planner::reprobes::Reprobes;
 pub use planner::{PlanContext, TransitionPlan, plan_transition};
 pub use prepare::{PrepareError, ScheduleRequest, prepare};
-pub use schedule::{Error, Options, Schedule, schedule};
+pub use schedule::{Error, Options, Schedule};

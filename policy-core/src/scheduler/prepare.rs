@@ -26,7 +26,8 @@ pub enum PrepareError {
 ///
 /// ```
 /// use cib_core::xml::Document;
-/// use policy_core::{Options, prepare, schedule};
+/// use policy_core::pacemaker::schedule;
+/// use policy_core::{Options, prepare};
 ///
 /// let stored = Document::parse(
 ///     r#"<cib have-quorum="1" validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration>

@@ -1,6 +1,7 @@
 //! Clusters that are described with calls, and what their plans answer.
 
-use policy_core::{Cluster, Options, Plan, Step, schedule};
+use policy_core::pacemaker::schedule;
+use policy_core::{Cluster, Options, Plan, Step};
 use std::time::Duration;
 
 const NOW: i64 = 1_800_000_000;
@@ -25,7 +26,7 @@ fn stages(plan: &Plan) -> Vec<String> {
     let shown = |stage: &[Step]| {
         stage
             .iter()
-            .filter(|step| !matches!(step, Step::Probe { .. }))
+            .filter(|step| !matches!(step, Step::Probe { .. } | Step::Monitor { .. }))
             .map(Step::to_string)
             .collect::<Vec<_>>()
             .join(" & ")
@@ -35,10 +36,8 @@ fn stages(plan: &Plan) -> Vec<String> {
 
 #[test]
 fn services_are_placed_in_order_and_follow_their_nodes() {
-    let first = plans(
-        with(&["web", "db"]).lost("m5").order("db", "web").prefers("db", "m2", 100),
-        "start web on m1; start db on m2",
-    );
+    let first =
+        plans(with(&["web", "db"]).order("db", "web").prefers("db", "m2", 100), "start web on m1; start db on m2");
     assert_eq!((first.place("db"), first.services_on("m1")), (Some("m2"), vec!["web"]));
     assert_eq!(stages(&first), ["start db on m2", "start web on m1"]);
     let second = plans(first.apply().standby("m2"), "restart web on m1; move db from m2 to m1");
@@ -46,7 +45,7 @@ fn services_are_placed_in_order_and_follow_their_nodes() {
     assert_eq!(second.difference(&first).to_string(), "db: m2 -> m1");
     assert!(second.why("db").unwrap().contains("not on m2: it is in standby"));
     plans(second.apply().online("m2").default_stickiness(200), "nothing changes");
-    let lost = plans(first.apply().lost("m2"), "restart web on m1; start db on m1");
+    let lost = plans(first.apply().lost("m2").fenced("m2"), "restart web on m1; start db on m1");
     plans(lost.apply().online("m2"), "restart web on m1; move db from m1 to m2");
     plans(first.apply().quorum(false), "stop web on m1; stop db on m2");
 }
@@ -139,7 +138,8 @@ fn a_cycle_is_reported_and_other_steps_run() {
     let plan = cluster.plan(NOW).unwrap();
     let cycle = "ordering cycle: start a on m1 after start b on m1 after start a on m1";
     assert_eq!(plan.problems()[0].to_string(), cycle);
-    assert_eq!(plan.steps().last().unwrap().to_string(), format!("can never start c on m1: {cycle}"));
+    assert!(plan.steps().iter().any(|step| step.to_string() == format!("can never start c on m1: {cycle}")));
+    assert!(matches!(plan.steps().last(), Some(Step::Never { .. })));
     assert_eq!((plan.unplaced(), plan.changes().len()), (vec!["a", "b", "c"], 1));
     let messages = schedule(&cluster.to_cib().unwrap(), &Options::at(NOW)).unwrap().model.messages;
     assert!(messages.iter().any(|message| message.text.ends_with("a_start_0 after b_start_0 after a_start_0")));
@@ -158,7 +158,7 @@ fn mistakes_are_named() {
         (db().failed("dbx", "m1"), "there is no resource 'dbx'"),
         (db().group("g", ["db", "meta"]), "there is no resource 'meta'"),
         (db().group("g", ["db"]).group("h", ["db"]), "db"),
-        (db().service("db", "systemd:x"), "same ID"),
+        (db().service("db", "systemd:x"), "is taken by a service"),
         (db().service("my db", "systemd:x"), "my db"),
         (db().service("x", "ofc:x"), "ofc"),
         (db().promoted("db", "m1"), "'db' is not a promotable clone"),
@@ -200,11 +200,12 @@ fn calls_text_and_cib_are_the_same_document() {
     let text = r#"node m1 utilization cpu=2
         node m2
         primitive db ocf:pacemaker:Dummy params note='a "b" op=<c>' meta resource-stickiness=5 utilization cpu=1 op monitor interval=10s
-        primitive web ocf:pacemaker:Dummy
+        primitive web ocf:pacemaker:Dummy op monitor interval=10s description=default
         clone webs web
         order webs-after-db Mandatory: db webs
         location db-not-on-m2 db -inf: m2
-        property placement-strategy=balanced fencing-enabled=false
+        property placement-strategy=balanced
+        property no-fence-device: fencing-enabled=false
         rsc_defaults resource-stickiness=1"#;
     let configuration =
         |cluster: &Cluster| cluster.to_cib().map(|cib| cib.fragment(cib.only("configuration").unwrap())).unwrap();
@@ -234,7 +235,7 @@ fn operations_get_their_timeouts_and_are_declared_once() {
     let cluster =
         cluster.monitor("db", seconds(5)).monitor_promoted("db", seconds(4)).timeout("db", "stop", seconds(1));
     let again = cluster.plan(NOW).unwrap().apply().timeout("db", "stop", Duration::from_millis(1500));
-    let twice = again.clone().monitor("db", seconds(5)).to_crm().unwrap_err().to_string();
+    let twice = again.clone().monitor("db", seconds(4)).to_crm().unwrap_err().to_string();
     assert!(twice.contains("already has a monitor"), "{twice}");
     let text = again.to_crm().unwrap();
     let operations: Vec<&str> =

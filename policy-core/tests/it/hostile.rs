@@ -1,11 +1,12 @@
 //! Scheduling must neither panic nor hang, even on documents that nobody would write.
 
 use cib_core::xml::{Document, XmlNode};
+use policy_core::Options;
 use policy_core::display::report::{self, Display, Report};
 use policy_core::display::simulate;
+use policy_core::pacemaker::schedule;
 use policy_core::scheduler::graph;
 use policy_core::scheduler::model::{Model, Wants};
-use policy_core::{Options, schedule};
 
 /// A deterministic pseudo-random number generator.
 struct Numbers(u64);

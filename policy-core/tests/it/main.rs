@@ -5,6 +5,7 @@ mod cluster_options;
 mod controller;
 mod described;
 mod hostile;
+mod operator;
 mod orderings;
 mod pacemaker_differences;
 mod placement;

@@ -1,9 +1,10 @@
 //! Orderings, tickets and fencing on small clusters: the planned actions and their dependencies.
 
 use cib_core::xml::Document;
+use policy_core::pacemaker::schedule;
 use policy_core::scheduler::graph::{CompactGraph, DotOptions, Graph, dot};
 use policy_core::scheduler::model::Model;
-use policy_core::{Options, Schedule, schedule};
+use policy_core::{Options, Schedule};
 
 /// A cluster of two nodes.
 #[derive(Default)]

@@ -4,7 +4,8 @@
 use cib_core::xml::Document;
 use policy_core::display::report::{self, Report};
 use policy_core::display::simulate;
-use policy_core::{Options, PlanContext, plan_transition, schedule};
+use policy_core::pacemaker::schedule;
+use policy_core::{Options, PlanContext, plan_transition};
 
 const NOW: i64 = 1_700_000_000;
 

@@ -3,8 +3,9 @@
 use std::fmt::Write as _;
 
 use cib_core::xml::Document;
+use policy_core::Options;
+use policy_core::pacemaker::schedule;
 use policy_core::scheduler::model::{Model, ScoreLine, Wants};
-use policy_core::{Options, schedule};
 
 /// One case of the golden file: its input as it was written, and what is expected.
 #[derive(Default)]

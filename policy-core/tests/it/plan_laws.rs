@@ -85,12 +85,12 @@ proptest! {
                 _ => next.remove(node),
             };
             let Ok(plan) = next.plan(NOW) else { continue };
-            let was_away = matches!(kind, 5 | 7) && away.remove(node);
+            let was_away = kind == 5 && away.remove(node);
             away.extend(matches!(kind, 4 | 6).then_some(node.to_owned()));
             match kind {
                 0..=3 => _ = active.insert(node.to_owned()),
                 // The caller vouches for a node that is shut down, or comes back.
-                5 | 7 if was_away => _ = active.remove(node),
+                5 if was_away => _ = active.remove(node),
                 4 => _ = active.remove(node),
                 _ => {}
             }
@@ -228,10 +228,17 @@ proptest! {
 fn only_an_idle_node_can_be_removed() {
     let running = || applied(with(&["m1", "m2"], &["db"]).running("db", "m1"));
     let lost = || running().fence_device("power", "fence_demo").lost("m1");
-    for cluster in [running().remove("m1"), running().standby("m1").remove("m1"), lost().remove("m1")] {
+    for cluster in [
+        running().remove("m1"),
+        running().standby("m1").remove("m1"),
+        lost().remove("m1"),
+        running().lost("m1").remove("m1"),
+    ] {
         std::assert_matches!(cluster.plan(NOW), Err(ClusterError::NodeInUse { name, .. }) if name == "m1");
     }
-    for cluster in [running().offline("m1"), running().lost("m1"), applied(running().standby("m1")), applied(lost())] {
+    for cluster in
+        [running().offline("m1"), running().lost("m1").fenced("m1"), applied(running().standby("m1")), applied(lost())]
+    {
         let plan = cluster.clone().remove("m1").plan(NOW).unwrap();
         assert_eq!((plan.place("db"), plan.problems()), (Some("m2"), &[][..]));
         assert!(stage(&cluster.remove("m1").online("m1").plan(NOW).unwrap(), "probe db on m1").is_some());
@@ -305,7 +312,7 @@ fn an_action_that_is_under_way_is_reported() {
     }
     let cluster = Cluster::from_cib(cib).unwrap();
     assert_eq!(cluster.plan(NOW).unwrap().changes(), []);
-    assert!(problems(cluster).contains("db_start_0 on m1 is under way"));
+    assert!(problems(cluster).contains("start db on m1 is under way"));
 }
 
 fn from_text(text: &str, nodes: &[&str]) -> Cluster {

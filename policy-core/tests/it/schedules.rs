@@ -3,7 +3,8 @@
 use cib_core::xml::Document;
 use policy_core::display::report::{self, Report};
 use policy_core::display::simulate;
-use policy_core::{Options, PlanContext, plan_transition, schedule};
+use policy_core::pacemaker::schedule;
+use policy_core::{Options, PlanContext, plan_transition};
 
 /// A cluster of two nodes with these options, resources and constraints; `b` is lost if asked for.
 fn cluster(options: &str, resources: &str, constraints: &str, status_a: &str, status_b: &str, lost: bool) -> Document {

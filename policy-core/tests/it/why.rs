@@ -2,8 +2,9 @@
 
 use cib_core::crmsh::configure;
 use cib_core::xml::Document;
+use policy_core::pacemaker::schedule;
 use policy_core::scheduler::model::Wants;
-use policy_core::{Options, PlanContext, plan_transition, schedule};
+use policy_core::{Options, PlanContext, plan_transition};
 
 const NODES: &str = r#"<cib have-quorum="1" dc-uuid="1" validate-with="pacemaker-4.0" admin_epoch="0" epoch="1"
   num_updates="0"><configuration><crm_config/>

@@ -89,7 +89,7 @@ pub fn check(doc: &mut Document, name: &str, now: DateTime) -> Findings {
     let unchecked = doc.attr(doc.root(), "validate-with") == Some("none");
     let schema = if unchecked { vec![NO_SCHEMA.to_owned()] } else { Vec::new() };
     let options = Options { clock: now.epoch_seconds(), utc_offset: now.offset(), ..Options::default() };
-    match policy_core::schedule(doc, &options) {
+    match policy_core::pacemaker::schedule(doc, &options) {
         Ok(schedule) => Findings { schema, messages: schedule.model.messages },
         Err(error) => wrong(schema, error.to_string()),
     }

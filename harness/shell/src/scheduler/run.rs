@@ -418,7 +418,7 @@ pub fn time(file: &str, repeat: u32) -> Option<std::time::Duration> {
     let options = Options { clock: super::clock(), ..Options::default() };
     let start = std::time::Instant::now();
     for _ in 0..repeat.max(1) {
-        policy_core::schedule(&cib, &options).ok()?;
+        policy_core::pacemaker::schedule(&cib, &options).ok()?;
     }
     Some(start.elapsed())
 }

@@ -1,3 +1,4 @@
-//! Tests of `totem_core::ring`. They are in this crate because they need its checker, `evs`.
+//! Tests of the cores that need this crate: the ring's need its checker, `evs`, and the operator's a simulated cluster.
 
+mod operator;
 mod ring;

@@ -20,7 +20,7 @@ const ORIGIN: &str = "controld_update_resource_history";
 
 impl Operation {
     /// The operation that an action of a graph asks for.
-    pub(super) fn of_action(action: &Action, primitive: &Primitive, key: String, feature_set: String) -> Self {
+    pub(crate) fn of_action(action: &Action, primitive: &Primitive, key: String, feature_set: String) -> Self {
         // Anonymous instances share the name of the configured resource on their node [CT-6.1].
         let resource = primitive.id.clone();
         let number = |name| action.meta_number(name).unwrap_or(0).max(0) as u64;

@@ -23,6 +23,11 @@ pub(super) fn split_key(key: &str) -> Option<(&str, &str, u64)> {
     Some((resource, task, interval))
 }
 
+/// Whether an unexpected result of a planned operation raises the fail count ([CT-5.14]).
+pub(crate) fn counts_as_failure(task: &str, interval_ms: u64) -> bool {
+    matches!(task, "start" | "stop" | "promote" | "demote") || interval_ms > 0
+}
+
 impl Controller {
     /// Handles a result in the CIB.
     pub(super) fn match_entry(&mut self, now: Duration, patch: &Document, entry: XmlNode, node_id: &str) {
@@ -204,8 +209,7 @@ impl Controller {
         let value = match task {
             _ if outside => "value++",
             "start" | "stop" if role.transitions().current().failure_is_infinite(task) => "INFINITY",
-            "start" | "stop" | "promote" | "demote" => "value++",
-            _ if interval > 0 => "value++",
+            _ if counts_as_failure(task, interval) => "value++",
             _ => return,
         };
         let suffix = format!("{resource}#{task}_{interval}");

@@ -204,7 +204,7 @@ impl Record {
     }
 
     /// Ids of the entries it writes.
-    pub(super) fn entries(&self) -> Vec<String> {
+    pub(crate) fn entries(&self) -> Vec<String> {
         let task = self.operation.recorded_task(self.report.op_status);
         let Operation { resource, interval_ms, parameters, .. } = &*self.operation;
         self.entry_ids(task, &operation_key(resource, task, *interval_ms, parameters))

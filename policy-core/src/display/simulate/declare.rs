@@ -1,42 +1,19 @@
-//! Writes the history that would have led to a declared state.
+//! Changes of the status that a real cluster makes, and `crm_simulate` leaves out.
 
 use super::Copy;
-use super::record::Outcome;
-use super::state::{Agent, Target};
+use super::state::Target;
 use crate::display::report::Report;
-use crate::display::report::displayed_id;
 use crate::scheduler::graph::Action;
-use crate::scheduler::model::{Element, Model, NodeIx, ResourceIx, Symbol, Task, TextMap};
-use crate::scheduler::status::digest::digests;
+use crate::scheduler::model::{Element, Model, NodeIx};
 use cib_core::rules::{parse_boolean, parse_integer};
 
-/// The declared state of a service on one node.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Condition {
-    Running,
-    Promoted,
-    Stopped,
-    Failed,
-    FailedToStart,
-    FailedToStop,
-    CleanedUp,
-    PromotionScore(i32),
-    /// The lowest promotion score, unless it has one.
-    FitUnlessScored,
-}
-
-const SUCCESS: i32 = 0;
-const ERROR: i32 = 1;
-/// The interval of the monitor that finds a failure, where none is configured.
-const NOT_RECURRING: u32 = 0;
-
 impl Copy<'_> {
-    fn state_of(&mut self, m: &Model, node: NodeIx) -> Option<Element> {
+    pub(crate) fn state_of(&mut self, m: &Model, node: NodeIx) -> Option<Element> {
         self.node_state(m.node_name(node), Some(m.text(m[node].id))).ok()
     }
 
     /// Sets the state of a member. It loses its history when it is shut down, and when it comes back.
-    pub(crate) fn declare_node(&mut self, m: &Model, node: NodeIx, target: Target) {
+    pub(crate) fn declare_node(&mut self, m: &Model, node: NodeIx, target: Target, origin: &str) {
         if m[node].is_remote_type() {
             return;
         }
@@ -45,67 +22,7 @@ impl Copy<'_> {
         if target == Target::Down || target == Target::Up && was_away {
             self.forget(state);
         }
-        self.set_state(state, target, "declared");
-    }
-
-    pub(crate) fn declare(&mut self, m: &mut Model, r: ResourceIx, node: NodeIx, condition: Condition) {
-        let Some(state) = self.state_of(m, node) else { return };
-        let name = displayed_id(m, r).to_owned();
-        let score = format!("master-{name}");
-        match condition {
-            Condition::Running => self.happened(m, r, node, (Task::Start, 0), SUCCESS),
-            Condition::Promoted => self.happened(m, r, node, (Task::Promote, 0), SUCCESS),
-            Condition::Stopped => self.happened(m, r, node, (Task::Stop, 0), SUCCESS),
-            Condition::FailedToStart => self.happened(m, r, node, (Task::Start, 0), ERROR),
-            Condition::FailedToStop => self.happened(m, r, node, (Task::Stop, 0), ERROR),
-            Condition::Failed => {
-                let mut monitors = m[r].ops().map(|op| &m[op]).filter(|op| op.name == Task::Monitor && op.enabled);
-                let interval = monitors.find(|op| op.interval_ms > 0).map_or(NOT_RECURRING, |op| op.interval_ms);
-                self.happened(m, r, node, (Task::Monitor, interval), ERROR);
-            }
-            Condition::CleanedUp => self.forget_failures(state, &name),
-            Condition::PromotionScore(value) => {
-                self.add_transient(state, &score, &value.to_string(), &mut Report::new())
-            }
-            Condition::FitUnlessScored => {
-                let is_scored = self.transient(state, &score).is_some() || is_configured(m, node, &score);
-                if !is_scored {
-                    self.add_transient(state, &score, "1", &mut Report::new());
-                }
-            }
-        }
-    }
-
-    /// Records an operation, with its interval in milliseconds, as if it had run with the current parameters.
-    fn happened(&mut self, m: &mut Model, r: ResourceIx, node: NodeIx, operation: (Task, u32), rc: i32) {
-        let digest = digests(m, r, node, operation, None, &TextMap::new()).all.hash;
-        let (task, fatal) = match operation {
-            (Task::Start, _) => ("start", m.options.start_failure_is_fatal),
-            (Task::Stop, _) => ("stop", true),
-            (Task::Promote, _) => ("promote", false),
-            // As `crm_resource --fail` records it.
-            (_, NOT_RECURRING) => ("asyncmon", false),
-            _ => ("monitor", false),
-        };
-        let (resource, report) = (displayed_id(m, r), &mut Report::new());
-        let text = |symbol: Option<Symbol>| symbol.map(|symbol| m.text(symbol));
-        let agent = Agent { class: text(m[r].class), provider: text(m[r].provider), kind: text(m[r].agent) };
-        let Some(state) = self.state_of(m, node) else { return };
-        let Some(history) = self.history(state, &[resource, m.id(r)], resource, agent, report) else { return };
-        self.add_failure(state, resource, task, operation.1, rc, fatal, report);
-        let outcome = Outcome {
-            resource,
-            task,
-            interval_ms: operation.1,
-            rc,
-            expected: SUCCESS,
-            exit_reason: "",
-            node: m.node_name(node),
-            notify: None,
-            migration: None,
-            digest: Some(&digest),
-        };
-        self.record(history, &outcome);
+        self.set_state(state, target, origin);
     }
 
     /// Does what a real cluster does for these actions, and `crm_simulate` leaves out. Otherwise the next plan would
@@ -130,13 +47,14 @@ impl Copy<'_> {
                 }
                 "delete" | "lrm_delete" if m.resource(resource).is_none_or(|r| m[r].assigned_node() != Some(node)) => {
                     remove(&[resource.to_owned()]);
+                    self.histories.clear();
                 }
                 "clear_failcount" => {
                     if let Some(state) = self.state_of(m, node) {
                         self.forget_failures(state, resource);
                     }
                 }
-                "do_shutdown" => self.declare_node(m, node, Target::Down),
+                "do_shutdown" => self.declare_node(m, node, Target::Down, "declared"),
                 "stonith" if action.meta("stonith_action") == Some("on") => self.mark_unfenced(m, node, action),
                 _ => {}
             }
@@ -156,8 +74,8 @@ impl Copy<'_> {
     }
 
     /// Removes the fail counts of a resource, and the entries of its last failure. An earlier stop or probe goes too:
-    /// it would pass for proof that the resource does not run.
-    fn forget_failures(&mut self, state: Element, resource: &str) {
+    /// it would pass for proof that the resource does not run. Returns whether there was anything to remove.
+    pub(crate) fn forget_failures(&mut self, state: Element, resource: &str) -> bool {
         let cib = &*self.cib;
         let failure = cib.find_id(state, &format!("{resource}_last_failure_0"));
         let call = |entry| cib.attr(entry, "call-id").and_then(parse_integer);
@@ -170,13 +88,8 @@ impl Copy<'_> {
                     && (call(n) == call(failure) || call(n) < call(failure) && says_stopped(n))
             }),
         });
-        traces.collect::<Vec<_>>().into_iter().rev().for_each(|trace| self.cib.remove(trace));
+        let traces: Vec<_> = traces.collect();
+        traces.iter().rev().for_each(|&trace| self.cib.remove(trace));
+        !traces.is_empty()
     }
-}
-
-/// Whether the configuration gives a node this attribute.
-fn is_configured(m: &Model, node: NodeIx, attribute: &str) -> bool {
-    let cib = &m.config;
-    let element = cib.descendants(cib.root()).find(|&n| cib.attr(n, "uname") == Some(m.node_name(node)));
-    element.is_some_and(|element| cib.descendants(element).any(|n| cib.attr(n, "name") == Some(attribute)))
 }

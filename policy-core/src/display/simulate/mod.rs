@@ -12,11 +12,10 @@ mod key;
 mod record;
 mod state;
 
-pub(crate) use declare::Condition;
 pub use execute::{Failure, execute, execute_compact};
 pub use inject::{InjectError, Injections, try_inject};
 pub use key::{OperationKey, parse_key};
-pub(crate) use state::Target;
+pub(crate) use state::{Agent, CLASSES, Target};
 
 use crate::scheduler::model::{Document, Element};
 use rustc_hash::FxHashMap;

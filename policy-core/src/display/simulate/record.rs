@@ -58,13 +58,13 @@ impl Copy<'_> {
     }
 
     /// Adds `on_node` to entries that lack it. Only then do call ids order them before a new entry [ST-9.1].
-    fn name_node(&mut self, history: Element, node: &str) {
+    pub(crate) fn name_node(&mut self, history: Element, node: &str) {
         let entries = self.cib.children_named(history, "lrm_rsc_op");
         let unnamed: Vec<Element> = entries.filter(|&entry| self.cib.attr(entry, "on_node").is_none()).collect();
         unnamed.into_iter().for_each(|entry| self.cib.set_attr(entry, "on_node", node));
     }
 
-    fn next_call(&self, history: Element) -> i64 {
+    pub(crate) fn next_call(&self, history: Element) -> i64 {
         let calls = self
             .cib
             .children_named(history, "lrm_rsc_op")

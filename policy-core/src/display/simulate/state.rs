@@ -7,6 +7,9 @@ use cib_core::cib::pairs;
 use cib_core::rules::parse_integer;
 use cib_core::xml::sanitize_id;
 
+/// The classes of agents that can run.
+pub(crate) const CLASSES: [&str; 5] = ["ocf", "stonith", "service", "systemd", "lsb"];
+
 /// The new state of a node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Target {
@@ -17,10 +20,10 @@ pub(crate) enum Target {
 
 /// The agent of a resource, for new histories.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Agent<'a> {
-    pub(super) class: Option<&'a str>,
-    pub(super) provider: Option<&'a str>,
-    pub(super) kind: Option<&'a str>,
+pub(crate) struct Agent<'a> {
+    pub(crate) class: Option<&'a str>,
+    pub(crate) provider: Option<&'a str>,
+    pub(crate) kind: Option<&'a str>,
 }
 
 impl Copy<'_> {
@@ -91,7 +94,7 @@ impl Copy<'_> {
     }
 
     /// Writes the new state into a `node_state`.
-    pub(super) fn set_state(&mut self, state: Element, target: Target, origin: &str) {
+    pub(crate) fn set_state(&mut self, state: Element, target: Target, origin: &str) {
         let (member, process, join, expected) = match target {
             Target::Up => ("true", "online", "member", "member"),
             Target::Down => ("false", "offline", "down", "down"),
@@ -111,7 +114,7 @@ impl Copy<'_> {
     }
 
     /// Removes a node's history and transient attributes.
-    pub(super) fn forget(&mut self, state: Element) {
+    pub(crate) fn forget(&mut self, state: Element) {
         for name in ["lrm", "transient_attributes"] {
             for child in self.cib.children_named(state, name).collect::<Vec<_>>() {
                 self.cib.remove(child);
@@ -135,7 +138,7 @@ impl Copy<'_> {
     }
 
     /// Finds or creates the history of a resource in a node state: under the first name that has one, else under `id`.
-    pub(super) fn history(
+    pub(crate) fn history(
         &mut self,
         state: Element,
         names: &[&str],
@@ -157,8 +160,7 @@ impl Copy<'_> {
             ));
             return None;
         };
-        let known = ["ocf", "stonith", "service", "systemd", "lsb"];
-        if !known.iter().any(|k| k.eq_ignore_ascii_case(class)) {
+        if !CLASSES.iter().any(|k| k.eq_ignore_ascii_case(class)) {
             report.error(format_args!("Invalid class for {shown}: {class}"));
             return None;
         }
@@ -175,6 +177,11 @@ impl Copy<'_> {
         self.cib.set_attr(history, "type", kind);
         self.histories_of(state).entry(id.into()).or_default().push(history);
         Some(history)
+    }
+
+    /// The history of a resource in a node state, if there is one.
+    pub(crate) fn find_history(&mut self, state: Element, id: &str) -> Option<Element> {
+        self.histories_of(state).get(id)?.first().copied()
     }
 
     /// The histories in a node state, which are read from the document on first use.
@@ -194,7 +201,7 @@ impl Copy<'_> {
 
     /// Adds a failure to the fail count of an operation [SM-4.3].
     #[allow(clippy::too_many_arguments, reason = "an operation, its result and where it goes")]
-    pub(super) fn add_failure(
+    pub(crate) fn add_failure(
         &mut self,
         state: Element,
         resource: &str,
@@ -219,13 +226,20 @@ impl Copy<'_> {
         self.add_transient(state, &format!("last-failure-{resource}#{task}_{interval_ms}"), &time, report);
     }
 
-    pub(super) fn transient(&self, state: Element, name: &str) -> Option<String> {
+    pub(crate) fn transient(&self, state: Element, name: &str) -> Option<String> {
         let set = self.cib.path(state, &["transient_attributes", "instance_attributes"])?;
         let pair = self.cib.children_named(set, "nvpair").find(|&p| self.cib.attr(p, "name") == Some(name))?;
         self.cib.attr(pair, "value").map(str::to_owned)
     }
 
-    pub(super) fn add_transient(&mut self, state: Element, name: &str, value: &str, report: &mut Report) {
+    /// The set of a node's transient attributes, which is created if there is none.
+    pub(crate) fn transient_set(&mut self, state: Element) -> Element {
+        let node_id = self.cib.id(state).unwrap_or_default().to_owned();
+        let attributes = self.child_or_new(state, "transient_attributes", Some(&node_id));
+        self.child_or_new(attributes, "instance_attributes", Some(&node_id))
+    }
+
+    pub(crate) fn add_transient(&mut self, state: Element, name: &str, value: &str, report: &mut Report) {
         let node_id = self.cib.id(state).unwrap_or_default().to_owned();
         report
             .tell("inject_attr", format_args!("Injecting attribute {name}={value} into /node_state '{node_id}'"))
@@ -233,8 +247,7 @@ impl Copy<'_> {
             .with("value", value)
             .with("node_path", "/node_state")
             .with("cib_node", &node_id);
-        let attributes = self.child_or_new(state, "transient_attributes", Some(&node_id));
-        let set = self.child_or_new(attributes, "instance_attributes", Some(&node_id));
+        let set = self.transient_set(state);
         let existing = self.cib.children_named(set, "nvpair").find(|&p| self.cib.attr(p, "name") == Some(name));
         let pair = match existing {
             Some(pair) => pair,

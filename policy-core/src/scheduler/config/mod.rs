@@ -20,7 +20,7 @@ mod settings;
 mod tags;
 mod template;
 mod topology;
-mod values;
+pub(crate) mod values;
 
 pub use parameters::parameters;
 pub(crate) use parameters::{has_rules, op_meta_sets, op_parameters};

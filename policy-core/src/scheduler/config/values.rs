@@ -3,6 +3,7 @@
 //! Cluster options, scores and the times of an `op` are reported where they are read.
 
 use crate::scheduler::model::{Document, Element, Level, Model};
+use cib_core::crmsh::Configuration;
 use cib_core::rules::{DurationError, IsoDuration, parse_boolean, parse_integer, parse_interval, parse_milliseconds};
 use std::collections::BTreeSet;
 
@@ -118,6 +119,31 @@ fn of_resource(name: &str) -> Option<Kind> {
         "remote-port" => Some(Kind::Port),
         _ => None,
     }
+}
+
+/// Whether the cluster reads a meta-attribute of resources with this name.
+pub(crate) fn is_resource_meta(name: &str) -> bool {
+    let others = ["clone-max", "clone-node-max", "container", "container-attribute-target", "collocated"];
+    of_resource(name).is_some() || others.contains(&name) || Configuration::resource_meta_attributes().contains(&name)
+}
+
+/// What the value of a resource's meta-attribute has to be, if this one is not valid.
+pub(crate) fn expected_of_meta(name: &str, value: &str) -> Option<&'static str> {
+    let choices =
+        |list: &'static str| Some(list).filter(|_| !list.split(", ").any(|it| it.eq_ignore_ascii_case(value)));
+    let kind = match name {
+        "target-role" => return choices("Started, Stopped, Promoted, Unpromoted, Master, Slave, default"),
+        "multiple-active" => return choices("block, stop_only, stop_start, stop_unexpected"),
+        "requires" => return choices("nothing, quorum, fencing, unfencing"),
+        "resource-stickiness" | "migration-threshold" | "priority" => {
+            let is_infinite = value.trim_start_matches(['+', '-']).eq_ignore_ascii_case("infinity");
+            Some(Kind::Integer).filter(|_| !is_infinite)
+        }
+        "failure-timeout" => Some(Kind::Duration),
+        "clone-max" | "clone-node-max" => Some(Kind::Count),
+        _ => of_resource(name),
+    };
+    kind.filter(|kind| kind.refuses(value)).map(Kind::expected)
 }
 
 /// The type of a pair in a set of `owner`, and how bad an invalid value is.

@@ -12,7 +12,8 @@ impl Graph {
     /// use petgraph::algo::toposort;
     /// use petgraph::visit::{Dfs, EdgeRef, Reversed};
     /// use policy_core::scheduler::graph::Synapse;
-    /// use policy_core::{Options, schedule};
+    /// use policy_core::Options;
+    /// use policy_core::pacemaker::schedule;
     /// # let cib = Document::parse(r#"<cib have-quorum="1" validate-with="pacemaker-4.0"><configuration>
     /// #   <crm_config><cluster_property_set id="o"><nvpair id="f" name="fencing-enabled" value="false"/>
     /// #     </cluster_property_set></crm_config>

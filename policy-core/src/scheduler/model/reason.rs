@@ -19,7 +19,7 @@ pub struct Reason {
 }
 
 /// Why the scheduler has decided something about a resource. Code matches on this type, and never on its text.
-#[doc(hidden)]
+#[allow(missing_docs, reason = "the text of each variant describes it")]
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Cause {

@@ -39,6 +39,7 @@ pub(crate) use presence::Level;
 pub(crate) use revisions::Revision;
 pub(super) use revisions::{Revisions, freeze, revise_actions};
 pub(super) use urgency::{must_end_despite, without_ticket};
+pub(crate) use withhold::pending_actions;
 
 mod outstanding;
 
@@ -91,9 +92,10 @@ pub struct TransitionPlan {
 
 /// Plans the next transition from a [prepared](crate::prepare) document, as a running coordinator executes it.
 ///
-/// This is the plan of [`schedule`](crate::schedule), unless that is wrong. In every order that the graph allows, and
-/// wherever its execution ends, limits and mandatory orderings hold. Planning again after each transition leads to a
-/// plan that changes nothing. The `recheck_by` of the graph's header says when time alone can change the result.
+/// This is the plan of [`schedule`](crate::pacemaker::schedule), unless that is wrong. In every order that the graph
+/// allows, and wherever its execution ends, limits and mandatory orderings hold. Planning again after each transition
+/// leads to a plan that changes nothing. The `recheck_by` of the graph's header says when time alone can change the
+/// result.
 ///
 /// It usually costs one run of the scheduler, and two if it moves a healthy resource. Corrections need further runs.
 ///

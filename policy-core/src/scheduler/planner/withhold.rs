@@ -61,18 +61,18 @@ fn changes_state(task: Task) -> bool {
 }
 
 /// An action that changes a resource, and is under way according to the status. Another coordinator may have ordered it.
-pub(super) struct Pending<'m> {
-    pub(super) primitive: &'m str,
-    pub(super) task: Task,
-    pub(super) node: NodeIx,
-    /// Also the other end of a migration.
-    places: Vec<NodeIx>,
+pub(crate) struct Pending<'m> {
+    pub(crate) primitive: &'m str,
+    pub(crate) task: Task,
+    pub(crate) node: NodeIx,
+    /// The source and the target of a migration, and then the node.
+    pub(crate) places: Vec<NodeIx>,
     /// The member that runs it or passes it on.
     member: NodeIx,
 }
 
 /// The pending actions whose result will come. The others are ended by fencing, or by the recovery of a connection.
-pub(super) fn pending_actions(m: &Model) -> Vec<Pending<'_>> {
+pub(crate) fn pending_actions(m: &Model) -> Vec<Pending<'_>> {
     let is_up = |node: NodeIx| m[node].online() && !m[node].unclean();
     let works = |r: ResourceIx| !m[r].is(ResourceFlags::FAILED) && matches!(m[r].active[..], [node] if is_up(node));
     let mut found = Vec::new();

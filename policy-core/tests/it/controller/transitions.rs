@@ -30,7 +30,7 @@ fn a_batch_limit_of_one_starts_one_thing_at_a_time() {
     graph.header.batch_limit = "1".into();
     let mut transition = Transition::new(graph);
     assert_eq!(fired(&mut transition), [1]);
-    assert_eq!(fired(&mut transition), []);
+    assert_eq!(fired(&mut transition), [0; 0]);
     transition.confirm(1, false);
     assert_eq!(fired(&mut transition), [2]);
     transition.confirm(2, false);
@@ -134,7 +134,7 @@ fn migrations_are_limited_by_node() {
     let mut transition = Transition::new(graph);
     assert_eq!(fired(&mut transition), [1, 3], "b has one already");
     transition.confirm(1, false);
-    assert_eq!(fired(&mut transition), []);
+    assert_eq!(fired(&mut transition), [0; 0]);
     transition.confirm(3, false);
     assert_eq!(fired(&mut transition), [2]);
 }

@@ -1,0 +1,183 @@
+//! What a cluster knows beyond a real one's CIB. It is kept in an element of the status, which other readers ignore.
+
+use super::agenda::{Agenda, Stage, Task};
+use super::promotion::{Holders, Replicas};
+use super::{ClusterError, Origin};
+use crate::scheduler::graph::{Action, ElementKind, Primitive};
+use cib_core::{Document, XmlNode};
+use std::str::FromStr;
+
+const ELEMENT: &str = "metronome";
+/// How many removals are remembered, so that repeating one is no error.
+const MAX_REMOVED: usize = 1024;
+
+const ORIGINS: [(&str, Origin); 2] = [("calls", Origin::Calls), ("text", Origin::Text)];
+const STAGES: [(&str, Stage); 2] = [("waiting", Stage::Waiting), ("begun", Stage::Begun)];
+const KINDS: [(&str, ElementKind); 3] =
+    [("pseudo", ElementKind::Pseudo), ("resource", ElementKind::Resource), ("cluster", ElementKind::Cluster)];
+
+#[derive(Debug, Default)]
+pub(super) struct Memory {
+    /// The origin of a described cluster that has been saved.
+    pub(super) origin: Option<Origin>,
+    /// How many results have been recorded. It orders those of different nodes.
+    pub(super) results: u32,
+    /// The names that were removed, oldest first.
+    pub(super) removed: Vec<String>,
+    pub(super) replicas: Replicas,
+    pub(super) agenda: Agenda,
+}
+
+fn element(cib: &Document) -> Option<XmlNode> {
+    cib.path(cib.root(), &["status", ELEMENT])
+}
+
+impl Memory {
+    pub(super) fn was_removed(&self, name: &str) -> bool {
+        self.removed.iter().any(|removed| removed == name)
+    }
+
+    pub(super) fn note_removal(&mut self, name: &str) {
+        if !self.was_removed(name) {
+            self.removed.push(name.to_owned());
+            self.removed.drain(..self.removed.len().saturating_sub(MAX_REMOVED));
+        }
+    }
+
+    pub(super) fn read(cib: &Document) -> Result<Memory, ClusterError> {
+        let Some(top) = element(cib).map(|n| Reader(cib, n)) else { return Ok(Memory::default()) };
+        let holders = |it: Reader<'_>| {
+            let nodes = it.all("node", |node| node.value("name"))?;
+            Ok((it.value("service")?, Holders { nodes, had_primary: it.value("had-primary")? }))
+        };
+        Ok(Memory {
+            origin: top.text("origin").map(|_| top.choice("origin", &ORIGINS)).transpose()?,
+            results: top.value("results")?,
+            removed: top.all("removed", |it| it.value("name"))?,
+            replicas: Replicas(top.all("replicas", holders)?),
+            agenda: Agenda::new(
+                top.all("task", read_task)?,
+                top.text("configuration").unwrap_or_default(),
+                top.text("valid-until").map(|_| top.value("valid-until")).transpose()?,
+            ),
+        })
+    }
+
+    pub(super) fn write(&self, cib: &mut Document) {
+        if let Some(old) = element(cib) {
+            cib.remove(old);
+        }
+        let is_empty = self.removed.is_empty() && self.replicas.0.is_empty() && self.agenda.is_empty();
+        if is_empty && self.origin.is_none() && self.results == 0 {
+            return;
+        }
+        let root = cib.root();
+        let status = cib.child(root, "status").unwrap_or_else(|| cib.append(root, "status"));
+        let top = cib.append_with(status, ELEMENT, &[("results", &self.results.to_string())]);
+        if let Some(origin) = self.origin {
+            cib.set_attr(top, "origin", name_of(origin, &ORIGINS));
+        }
+        self.removed.iter().for_each(|name| _ = cib.append_with(top, "removed", &[("name", name)]));
+        for (service, Holders { nodes, had_primary }) in &self.replicas.0 {
+            let all =
+                cib.append_with(top, "replicas", &[("service", service), ("had-primary", &had_primary.to_string())]);
+            nodes.iter().for_each(|node| _ = cib.append_with(all, "node", &[("name", node)]));
+        }
+        if !self.agenda.is_empty() {
+            cib.set_attr(top, "configuration", &self.agenda.configuration);
+            self.agenda.valid_until.iter().for_each(|time| cib.set_attr(top, "valid-until", &time.to_string()));
+            self.agenda.tasks().for_each(|task| write_task(cib, top, task));
+        }
+    }
+}
+
+fn name_of<T: PartialEq>(value: T, names: &[(&'static str, T)]) -> &'static str {
+    names.iter().find(|(_, it)| *it == value).map_or("", |(name, _)| name)
+}
+
+fn write_task(cib: &mut Document, parent: XmlNode, task: &Task) {
+    let Action { element, primitive, attributes, .. } = &task.action;
+    let inputs = task.inputs.iter().map(u32::to_string).collect::<Vec<_>>().join(" ");
+    let [number, priority, superseded] =
+        [element.id.to_string(), task.priority.to_string(), task.is_superseded.to_string()];
+    let (node, service) = (element.node.as_ref(), primitive.as_ref());
+    let values = [
+        ("number", Some(number.as_str())),
+        ("kind", Some(name_of(element.kind, &KINDS))),
+        ("operation", Some(&element.operation)),
+        ("key", Some(&element.key)),
+        ("stage", Some(name_of(task.stage, &STAGES))),
+        ("superseded", Some(&superseded)),
+        ("priority", Some(&priority)),
+        ("inputs", Some(&inputs)),
+        ("node", node.map(|it| it.name.as_str())),
+        ("node-id", node.map(|it| it.uuid.as_str())),
+        ("router", element.router.as_deref()),
+        ("service", service.map(|it| it.id.as_str())),
+        ("class", service.and_then(|it| it.class.as_deref())),
+        ("provider", service.and_then(|it| it.provider.as_deref())),
+        ("type", service.and_then(|it| it.agent.as_deref())),
+    ];
+    let present = Vec::from_iter(values.into_iter().filter_map(|(name, value)| Some((name, value?))));
+    let written = cib.append_with(parent, "task", &present);
+    for (name, value) in attributes {
+        cib.append_with(written, "attribute", &[("key", name), ("value", value)]);
+    }
+}
+
+fn read_task(it: Reader<'_>) -> Result<Task, ClusterError> {
+    let (operation, key): (String, String) = (it.value("operation")?, it.value("key")?);
+    let number = it.value("number").ok().filter(|&number| number < u32::MAX / 2).ok_or_else(|| it.damaged("number"))?;
+    let mut action = Action::new(number, it.choice("kind", &KINDS)?, &operation, &key);
+    if let Some(node) = it.text("node") {
+        action = action.on(&node, &it.value::<String>("node-id")?);
+    } else if action.element.kind != ElementKind::Pseudo {
+        return Err(it.damaged("node"));
+    }
+    action.element.router = it.text("router");
+    let [class, provider, agent] = ["class", "provider", "type"].map(|name| it.text(name));
+    action.primitive = it.text("service").map(|id| Primitive { id, class, provider, agent, ..Primitive::default() });
+    action.attributes = it.all("attribute", |pair| Ok((pair.value("key")?, pair.value("value")?)))?;
+    action.attributes.sort();
+    // Tasks are numbered in topological order, which rules out cycles.
+    let earlier = |text: &str| text.parse().ok().filter(|&input| input < number);
+    let inputs: Option<_> = it.value::<String>("inputs")?.split_whitespace().map(earlier).collect();
+    Ok(Task {
+        action,
+        inputs: inputs.ok_or_else(|| it.damaged("inputs"))?,
+        priority: it.value("priority")?,
+        stage: it.choice("stage", &STAGES)?,
+        is_superseded: it.value("superseded")?,
+    })
+}
+
+#[derive(Clone, Copy)]
+struct Reader<'a>(&'a Document, XmlNode);
+
+impl<'a> Reader<'a> {
+    fn text(self, name: &str) -> Option<String> {
+        self.0.attr(self.1, name).map(str::to_owned)
+    }
+
+    fn value<T: FromStr>(self, name: &str) -> Result<T, ClusterError> {
+        self.0.attr(self.1, name).and_then(|text| text.parse().ok()).ok_or_else(|| self.damaged(name))
+    }
+
+    fn choice<T: Copy>(self, name: &str, names: &[(&str, T)]) -> Result<T, ClusterError> {
+        let found = names.iter().find(|(text, _)| self.0.attr(self.1, name) == Some(text));
+        found.map(|&(_, value)| value).ok_or_else(|| self.damaged(name))
+    }
+
+    fn all<T, C: FromIterator<T>>(
+        self,
+        name: &str,
+        read: impl Fn(Reader<'a>) -> Result<T, ClusterError>,
+    ) -> Result<C, ClusterError> {
+        self.0.children_named(self.1, name).map(|child| read(Reader(self.0, child))).collect()
+    }
+
+    fn damaged(self, attribute: &str) -> ClusterError {
+        let Reader(cib, n) = self;
+        ClusterError::Damaged { element: cib.name(n).to_owned(), attribute: attribute.to_owned(), line: cib.line(n) }
+    }
+}

@@ -1,0 +1,123 @@
+//! Promotion scores for a cluster without agents that could report them.
+//!
+//! Only a copy that can have the primary's data gets a score: one that ran when a primary was last seen.
+
+use super::history::{self, Membership};
+use super::memory::Memory;
+use super::names::within;
+use super::{ClusterError, Origin, Role};
+use crate::Options;
+use crate::display::report::displayed_id;
+use crate::display::simulate::Copy;
+use crate::scheduler::model::{self, Model, NodeIx, ResourceFlags, ResourceIx};
+use cib_core::Document;
+use cib_core::cib::pairs;
+use cib_core::xml::sanitize_id;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The ids of default scores begin with this.
+pub(super) const DEFAULT_PREFIX: &str = "metronome-default-";
+
+/// The nodes with the newest data of each promotable service.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Replicas(pub(super) BTreeMap<String, Holders>);
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Holders {
+    pub(super) nodes: BTreeSet<String>,
+    /// False while the nodes are only those on which the service was found running.
+    pub(super) had_primary: bool,
+}
+
+pub(super) fn is_promotable(m: &Model, r: ResourceIx) -> bool {
+    m[m.top(r)].is(ResourceFlags::PROMOTABLE)
+}
+
+/// The copies of the promotable services, by the names of their histories.
+fn promotable_services(m: &Model) -> BTreeMap<&str, Vec<ResourceIx>> {
+    let mut services = BTreeMap::<_, Vec<_>>::new();
+    for r in m.top.iter().flat_map(|&top| m.leaves(top)).filter(|&r| is_promotable(m, r)) {
+        services.entry(displayed_id(m, r)).or_default().push(r);
+    }
+    services
+}
+
+impl Replicas {
+    /// Notes the copies that run now, if one of them is promoted.
+    pub(super) fn observe(&mut self, copy: &mut Copy<'_>, service: &str) {
+        let (mut nodes, mut had_primary) = (BTreeSet::new(), false);
+        for state in history::node_states(copy.cib).collect::<Vec<_>>() {
+            let role = history::role(copy, state, service);
+            if Membership::of(copy.cib, state) == Membership::Up && role.is_some_and(|role| role != Role::Stopped) {
+                nodes.extend(copy.cib.attr(state, "uname").map(str::to_owned));
+                had_primary |= role == Some(Role::Promoted);
+            }
+        }
+        if had_primary {
+            self.0.insert(service.to_owned(), Holders { nodes, had_primary });
+        }
+    }
+
+    /// Does that for all services, and forgets the nodes and services that are no longer configured.
+    pub(super) fn observe_all(&mut self, copy: &mut Copy<'_>, m: &Model) {
+        let services = promotable_services(m);
+        self.0.values_mut().for_each(|holders| holders.nodes.retain(|node| m.node(node).is_some()));
+        self.0.retain(|service, holders| services.contains_key(service.as_str()) && !holders.nodes.is_empty());
+        services.keys().for_each(|service| self.observe(copy, service));
+    }
+
+    /// Notes a copy that runs although no step has started it.
+    pub(super) fn found(&mut self, service: &str, node: &str) {
+        let holders = self.0.entry(service.to_owned()).or_default();
+        if !holders.had_primary {
+            holders.nodes.insert(node.to_owned());
+        }
+    }
+
+    /// The nodes on which a service with these copies may be promoted.
+    fn candidates(&self, m: &Model, service: &str, copies: &[ResourceIx]) -> BTreeSet<NodeIx> {
+        // A single copy has nobody to replicate to, so its data must be where all nodes reach it.
+        let replicates = m[m.top(copies[0])].clone_state().is_some_and(|clone| clone.clone_max > 1);
+        let mut nodes: BTreeSet<NodeIx> = match self.0.get(service).filter(|_| replicates) {
+            Some(holders) => holders.nodes.iter().filter_map(|name| m.node(name)).collect(),
+            None => return m.nodes_in_order().collect(),
+        };
+        let active = |is: fn(&Model, ResourceIx) -> bool| {
+            BTreeSet::from_iter(copies.iter().filter(|&&r| is(m, r)).flat_map(|&r| m[r].active.iter().copied()))
+        };
+        let healthy = active(|m, r| !m[r].is(ResourceFlags::FAILED));
+        if healthy.iter().any(|node| nodes.contains(node) && m[*node].available()) {
+            nodes = &nodes & &active(|_, _| true);
+        }
+        nodes.extend(active(|m, r| m[r].role == model::Role::Promoted));
+        nodes
+    }
+}
+
+/// Gives each copy without a score the lowest one, or one that rules it out whatever its node is preferred by.
+pub(super) fn add_default_scores(cib: &mut Document, origin: Origin, now: i64) -> Result<(), ClusterError> {
+    if !origin.is_described() || !within(cib, "resources").any(|n| matches!(cib.name(n), "clone" | "bundle")) {
+        return Ok(());
+    }
+    let (m, replicas) = (Model::read(cib, &Options::at(now))?, Memory::read(cib)?.replicas);
+    let mut copy = Copy::new(cib, now, false);
+    for (service, copies) in promotable_services(&m) {
+        let (name, candidates) = (format!("master-{service}"), replicas.candidates(&m, service, &copies));
+        for node in m.nodes_in_order().filter(|&node| m.attribute(node, name.as_str()).is_none()) {
+            let Some(state) = copy.state_of(&m, node) else { continue };
+            let id = sanitize_id(&format!("{DEFAULT_PREFIX}{}-{service}", m.text(m[node].id)));
+            let set = copy.transient_set(state);
+            pairs::append(copy.cib, set, &id, &name, if candidates.contains(&node) { "1" } else { "-INFINITY" });
+        }
+    }
+    Ok(())
+}
+
+/// Removes the scores in the status for whose id and value `is_default` holds.
+pub(super) fn remove_scores(cib: &mut Document, is_default: impl Fn(&str, &str) -> bool) {
+    let scores = history::node_states(cib).flat_map(|state| cib.descendants(state)).filter(|&n| {
+        let [id, name, value] = ["id", "name", "value"].map(|it| cib.attr(n, it).unwrap_or_default());
+        name.starts_with("master-") && is_default(id, value)
+    });
+    scores.collect::<Vec<_>>().into_iter().for_each(|score| cib.remove(score));
+}
