@@ -88,7 +88,6 @@ impl Member {
                     let job = queue.next().await.ok_or("this member has left")?;
                     found.push(job.job()?.into());
                     job.done().await?;
-                    self.fleet.current().await?;
                 }
             }
             ["words"] => found.push(self.words.read_current(|words| words.0.clone()).await?.into()),

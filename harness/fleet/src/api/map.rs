@@ -140,7 +140,7 @@ impl Map {
     /// `None` always means that there was no such entry. A member that has left reads its last replica.
     ///
     /// # Errors
-    /// The member has no committed replica after [`Config::patience`](crate::Config::patience), or has left without one.
+    /// The member has no replica after [`Config::patience`](crate::Config::patience), or has left without one.
     #[track_caller]
     pub fn get(&self, key: impl AsRef<[u8]>) -> impl Future<Output = Result<Option<Entry>, ReadError>> {
         trace::read("get", async move { self.read(self.key(key), |services, key| services.get(key).cloned()).await })

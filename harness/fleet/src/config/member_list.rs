@@ -438,7 +438,7 @@ impl Fleet {
     /// removed. Otherwise there are two fleets and two leaders.
     ///
     /// This does nothing if a majority with the state is present. If no present member has any state, it starts the
-    /// fleet without the [absent ones](crate::Trouble::NotBootstrapped). [`Fleet::view`] shows when it has taken effect.
+    /// fleet without the [absent ones](crate::Trouble::NotBootstrapped). [`Fleet::view`] shows the effect.
     #[doc(alias("force_quorum", "bootstrap"))]
     pub async fn go_on_without_majority(&self) {
         self.call(|core| {
