@@ -157,7 +157,7 @@ mod trace;
 mod watcher;
 
 pub use api::backup::BackupError;
-pub use api::errors::{Done, ReadError};
+pub use api::errors::ReadError;
 pub use api::events::{News, Subscription};
 pub use api::jobs::{Attempt, DeadLetter, JobQueue};
 pub use api::lock::{ExactlyOne, Lock, Turn, UntilLost};

@@ -29,17 +29,6 @@ impl From<ReadError> for RequestError {
     }
 }
 
-/// Gives the result of a write the method of an [`Outcome`], so that one expression suits both.
-pub trait Done: Sized {
-    /// Returns the result unchanged.
-    #[must_use = "the request may have been refused"]
-    fn done(self) -> Self {
-        self
-    }
-}
-
-impl<T> Done for Result<T, NotDone> {}
-
 /// The position of a request that is done.
 pub(crate) fn position(outcome: Outcome) -> Result<Position, NotDone> {
     match outcome {
