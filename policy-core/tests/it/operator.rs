@@ -375,7 +375,8 @@ proptest! {
     #[test]
     #[ignore = "slow"]
     fn nothing_runs_twice_whatever_happens_between_steps(device: bool, events in vec((0..30u8, 0..60usize), 80)) {
-        let mut cluster = database().service("job", AGENT).order_after_promotion("db", "job").meta("dbs", "notify", true);
+        let mut cluster = database().service("job", AGENT).order_after_promotion("db", "job");
+        cluster = cluster.meta("dbs", "notify", true);
         cluster = cluster.option("start-failure-is-fatal", false).meta("job", "failure-timeout", "20s");
         cluster = if device { cluster.fence_device("power", "fence_demo") } else { cluster };
         let mut holders = Holders::default();
@@ -386,7 +387,8 @@ proptest! {
                 cluster.begun(step, now);
             }
             let (nodes, mut steps) = (cluster.nodes().unwrap(), Vec::from_iter(plan.under_way().cloned()));
-            let is_lost = |name: Option<&str>| nodes.iter().any(|it| Some(&*it.name) == name && it.state == NodeState::Lost);
+            let lost = || nodes.iter().filter(|it| it.state == NodeState::Lost);
+            let is_lost = |name: Option<&str>| lost().any(|it| Some(&*it.name) == name);
             steps.retain(|step| matches!(step, Step::Fence { .. }) || !is_lost(step.node()));
             let node = &nodes[pick % 3];
             cluster = match (kind, node.state) {
