@@ -464,6 +464,6 @@ fn services_config(config: &Config) -> services::Config {
     // Validated to be at most 0.25. Round up, because underestimating drift could let leases overlap.
     settings.timing.drift_ppm = (config.drift * 1e6).ceil() as u32;
     (settings.patience, settings.check_interval) = (config.request_timeout, Some(CHECK_INTERVAL));
-    settings.state_version = config.state_version;
+    (settings.state_version, settings.existing) = (config.state_version, config.existing);
     settings
 }

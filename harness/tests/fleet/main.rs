@@ -64,6 +64,7 @@ fn main() -> ExitCode {
         storage::a_damaged_or_old_directory_makes_no_majority_and_is_repaired,
         resizing::a_fleet_grows_and_moves_to_other_members,
         resizing::two_members_that_are_removed_together_lose_their_votes,
+        storage::an_existing_fleet_does_not_begin_again_on_empty_volumes,
         storage::empty_members_wait_for_their_volumes,
         storage::a_foreign_directory_is_refused_untouched,
         storage::a_fleet_with_a_damaged_majority_stops_and_is_restored_from_a_backup,

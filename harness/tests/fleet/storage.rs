@@ -167,6 +167,15 @@ pub(super) async fn a_fleet_with_a_damaged_majority_stops_and_is_restored_from_a
 }
 
 #[tokio::main(flavor = "current_thread")]
+pub(super) async fn an_existing_fleet_does_not_begin_again_on_empty_volumes() {
+    let site = Site::new();
+    let unmounted = async |n| Fleet::join(site.config(n).state_dir(site.dir(n)).existing_fleet()).await.unwrap();
+    let all = [unmounted(1).await, unmounted(2).await, unmounted(3).await];
+    until("they meet", async || all[0].view().members.len() == 3).await;
+    assert!(all[0].lock_within("one", LONG * 2).await.is_err(), "{}", all[0].view());
+}
+
+#[tokio::main(flavor = "current_thread")]
 pub(super) async fn empty_members_wait_for_their_volumes() {
     let site = Site::new();
     let [n1, n2, n3] = site.start().await;

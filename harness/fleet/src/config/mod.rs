@@ -250,6 +250,7 @@ pub struct Config {
     /// `None`: no TCP port is opened.
     pub(super) watchers: Option<u16>,
     pub(super) state_version: u32,
+    pub(super) existing: bool,
 }
 
 impl std::fmt::Debug for Config {
@@ -269,6 +270,7 @@ impl std::fmt::Debug for Config {
             .field("read_only", &self.read_only)
             .field("watchers", &self.watchers)
             .field("state_version", &self.state_version)
+            .field("existing_fleet", &self.existing)
             .field("namespace", &self.namespace)
             .finish_non_exhaustive()
     }
@@ -298,6 +300,7 @@ impl Config {
             read_only: false,
             watchers: None,
             state_version: 0,
+            existing: false,
         }
     }
 
@@ -395,6 +398,16 @@ impl Config {
     #[must_use]
     pub fn state_version(mut self, version: u32) -> Self {
         self.state_version = version;
+        self
+    }
+
+    /// Never starts a new fleet, which members otherwise do when all of them are present and none has a state.
+    ///
+    /// That keeps a fleet whose volumes are all unmounted from starting without its data. It is correct for every
+    /// start but the first.
+    #[must_use]
+    pub fn existing_fleet(mut self) -> Self {
+        self.existing = true;
         self
     }
 
