@@ -38,6 +38,7 @@ const NOT_SETTINGS: &[&str] = &[
     "`allow-duplicate=true`",
     "`Config::in_memory()`",
     "`trusted_network()`",
+    "`without_quorum()`",
     "`go_on_without_majority`",
 ];
 
