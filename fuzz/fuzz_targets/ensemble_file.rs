@@ -29,6 +29,8 @@ fn open(file: Vec<u8>, now: Duration) -> Result<Ensemble<Last>, OpenError> {
 static FILE: LazyLock<Vec<u8>> = LazyLock::new(|| {
     let mut net = Network::new(1);
     net.start(NODE, |boot| open(boot.stored.into(), boot.now));
+    net.call(NODE, Ensemble::bootstrap);
+    net.run_until(|net| net[NODE].is_ready());
     net.request(NODE, |node, now| node.propose(now, &7)).unwrap();
     net.run_for(Duration::from_secs(5));
     net.file(NODE).to_vec()

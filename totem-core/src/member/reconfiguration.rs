@@ -33,9 +33,10 @@ impl Member {
     /// Changes the nodes, their addresses and votes, and the timers, while the ring runs [TM-16.3]. Transport and sizes
     /// stay as they were at the start; sockets are up to the driver.
     ///
-    /// Add or remove one node at a time, and give every member the same configuration, also at its next start. No two
-    /// partitions then have quorum, however late a member gets it. Under [`Voting::Corosync`] the votes change by
-    /// Corosync's rules, which take any change.
+    /// Add or remove one node at a time, and give every member the same configuration. No two partitions then have
+    /// quorum, however late a member gets it. A start is not checked, so start a member only with a list that this call
+    /// has accepted on some member. Under [`Voting::Corosync`] the votes change by Corosync's rules, which take any
+    /// change.
     ///
     /// # Errors
     /// As [`Member::new`]; [`ConfigError::TwoQuorums`] for too large a change; [`ConfigError::ChangeUnderWay`] until a
@@ -65,8 +66,8 @@ impl Member {
         Ok(())
     }
 
-    /// Replaces the peers of a member without links and votes, and tells the others of its list. Ids and addresses
-    /// must be unique, and include this node.
+    /// Replaces the peers of a member without links and votes, and tells the others of its list. The ids must be
+    /// unique, and include this node's.
     #[cfg(feature = "typed")]
     pub(crate) fn set_peers(&mut self, now: Duration, mut peers: Vec<(NodeId, std::net::SocketAddr)>) {
         use super::{Listed, NodeList};

@@ -81,9 +81,7 @@ pub enum ConfigError {
     )]
     TwoQuorums,
     /// This member has not yet been in a ring in which a quorum of members had its present list of nodes.
-    #[error(
-        "too few members are known to have the present list of nodes: try again later, or restart with the new list"
-    )]
+    #[error("too few members are known to have the present list of nodes: try again later")]
     ChangeUnderWay,
     /// This setting cannot change while a member runs.
     #[error("{0} cannot change while a member runs")]

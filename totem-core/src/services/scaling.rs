@@ -1,9 +1,9 @@
 //! What a driver needs to add and remove voters by itself. [SV-17.8]
 
-use super::Services;
 use super::ledger::Change;
 use super::message::Message;
 use super::request::Operation;
+use super::{Config, Services};
 use crate::ring::Guarantee;
 use crate::wire::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,12 +33,16 @@ pub(super) struct Scaling {
 impl Services {
     /// Changes [`Config::bootstrap`](super::Config::bootstrap) while this member has no state.
     pub fn set_bootstrap_rule(&mut self, now: Duration, rule: BootstrapRule) {
-        if self.status.is_initialised() || rule == self.config.bootstrap {
-            return;
+        if !self.status.is_initialised() && rule != self.config.bootstrap {
+            self.change_bootstrap(now, |config| config.bootstrap = rule);
         }
+    }
+
+    /// Changes the settings for a bootstrap, and has a view that waits decide again.
+    pub(super) fn change_bootstrap(&mut self, now: Duration, change: impl FnOnce(&mut Config)) {
         self.enter(now);
         let before = (self.initial_voters(), self.refuses_bootstrap());
-        self.config.bootstrap = rule;
+        change(&mut self.config);
         let is_undecided = self.membership.is_synchronised() && !self.view.agreement().is_some_and(|it| it.is_viable());
         let has_changed = (self.initial_voters(), self.refuses_bootstrap()) != before;
         if is_undecided && self.membership.contains(self.me) && has_changed {

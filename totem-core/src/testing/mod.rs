@@ -10,6 +10,7 @@
 //! for id in [1, 2, 3].map(NodeId) {
 //!     let config = config.clone();
 //!     net.start(id, move |boot| Ensemble::new(config.clone(), id, (), boot.stored, boot.entropy, boot.now));
+//!     net.call(id, Ensemble::bootstrap);
 //! }
 //! net.run_until(|net| net[NodeId(1)].is_ready());
 //! net.partition(&[NodeId(1)]);

@@ -55,11 +55,18 @@ fn await_ready(net: &mut Net, members: &[NodeId]) {
     net.run_until(|net| members.iter().all(|&id| net[id].is_ready()));
 }
 
-fn running(seed: u64) -> Net {
+fn founded(seed: u64, members: &[NodeId]) -> Net {
     let mut net = Net::new(seed);
-    [N1, N2, N3].into_iter().for_each(|id| start(&mut net, id, &[N1, N2, N3]));
-    await_ready(&mut net, &[N1, N2, N3]);
+    for &id in members {
+        start(&mut net, id, members);
+        net.call(id, Ensemble::bootstrap);
+    }
+    await_ready(&mut net, members);
     net
+}
+
+fn running(seed: u64) -> Net {
+    founded(seed, &[N1, N2, N3])
 }
 
 #[track_caller]
@@ -135,6 +142,7 @@ fn two_empty_members_do_not_replace_the_state_of_the_third() {
 #[test]
 fn nothing_ends_and_no_lock_is_granted_until_writes_are_confirmed() {
     let mut one = Ensemble::new(config(&[N1]), N1, Log::default(), Vec::new(), 7, Duration::ZERO).unwrap();
+    one.bootstrap(Duration::ZERO);
     let (lock, _) = (one.lock(Duration::ZERO, "billing"), one.propose(Duration::ZERO, &1));
     while let Some(now) = one.poll_timeout().filter(|now| *now < seconds(20)) {
         one.handle_timeout(now);
@@ -145,8 +153,7 @@ fn nothing_ends_and_no_lock_is_granted_until_writes_are_confirmed() {
 
 #[test]
 fn tokens_rise_with_each_restart() {
-    let mut net = Net::new(4);
-    start(&mut net, N1, &[N1]);
+    let mut net = founded(4, &[N1]);
     let restarted = |_| {
         net.restart(N1);
         lock(&mut net, N1).1
@@ -187,8 +194,7 @@ fn a_member_that_was_down_during_a_growth_rejoins_with_its_old_list() {
 
 #[test]
 fn new_members_that_reach_only_each_other_begin_no_second_ensemble() {
-    let mut net = Net::new(7);
-    start(&mut net, N1, &[N1]);
+    let mut net = founded(7, &[N1]);
     append(&mut net, N1, 1).unwrap();
     for id in [N2, N3] {
         net.request(N1, |node, now| node.add_member(now, id, address(id))).unwrap();
@@ -222,6 +228,65 @@ fn a_removed_member_leaves_and_cannot_disturb_the_others_or_return() {
 }
 
 #[test]
+fn a_founder_that_has_lost_its_file_begins_no_second_ensemble() {
+    let mut net = founded(15, &[N1]);
+    grow(&mut net, N1, N2, &[N1, N2]);
+    grow(&mut net, N1, N3, &[N1, N2, N3]);
+    append(&mut net, N1, 1).unwrap();
+    net.lose_disk(N1);
+    net.restart(N1);
+    net.run_for(seconds(15));
+    assert!(!net[N1].is_ready());
+    start(&mut net, N1, &[N1, N2, N3]);
+    await_ready(&mut net, &[N1]);
+    assert_eq!(current(&mut net, N1), [1]);
+}
+
+#[test]
+fn a_bootstrap_that_a_power_failure_interrupts_is_completed_by_repeating_it() {
+    let all = [N1, N2, N3];
+    for seed in 0..12 {
+        let mut net = Net::new(seed);
+        for id in all {
+            start(&mut net, id, &all);
+            net.call(id, Ensemble::bootstrap);
+        }
+        let has_met = |it: &EnsembleOutput<_>| matches!(it, EnsembleOutput::View(view) if view.members.len() == 3);
+        net.run_until(|net| net.outputs(N1).iter().any(has_met));
+        net.run_for(ms(seed * 2));
+        all.into_iter().for_each(|id| net.crash(id));
+        for id in all {
+            net.restart(id);
+            net.call(id, Ensemble::bootstrap);
+        }
+        await_ready(&mut net, &all);
+        assert_eq!(append(&mut net, N1, 1), Ok(Some(1)));
+    }
+}
+
+#[test]
+fn a_voter_that_was_cut_off_together_with_a_removed_member_rejoins() {
+    let mut net = founded(16, &[N1, N2, N3, N4, N5]);
+    net.partition(&[N4, N5]);
+    net.run_for(seconds(5));
+    net.request(N1, |node, now| node.remove_member(now, N5)).unwrap();
+    net.heal();
+    net.run_until(|net| net[N4].is_ready() && net.outputs(N5).contains(&EnsembleOutput::Removed));
+}
+
+#[test]
+fn copies_that_all_differ_are_reported() {
+    let (mut net, all) = (Net::new(17), [N1, N2, N3]);
+    for id in all {
+        net.start(id, move |boot| Ensemble::new(config(&all), id, Log(vec![id.0]), boot.stored, 7, boot.now));
+        net.call(id, Ensemble::bootstrap);
+    }
+    await_ready(&mut net, &all);
+    append(&mut net, N1, 1).unwrap();
+    net.run_until(|net| net.outputs(N1).contains(&EnsembleOutput::Differs(vec![N2, N3])));
+}
+
+#[test]
 fn a_dead_member_is_replaced_at_its_address() {
     let mut net = running(9);
     append(&mut net, N1, 1).unwrap();
@@ -233,6 +298,10 @@ fn a_dead_member_is_replaced_at_its_address() {
     let config = EnsembleConfig::new([(N1, address(N1)), (N2, address(N2)), (N4, address(N3))]);
     net.start(N4, move |boot| Ensemble::new(config.clone(), N4, Log::default(), boot.stored, 7, boot.now));
     net.run_until(|net| net[N1].voters() == [N1, N2, N4].into());
+    net.run_for(seconds(1));
+    net.lose_disk(N2);
+    net.restart(N2);
+    net.run_until(|net| net[N2].is_ready());
     net.run_for(seconds(1));
     net.crash(N1);
     assert_eq!(append(&mut net, N4, 2), Ok(Some(2)));
@@ -262,8 +331,7 @@ fn a_repeated_key_gets_the_first_reply_on_any_member() {
 
 #[test]
 fn a_state_that_has_panicked_is_not_used_again() {
-    let mut net = Net::new(12);
-    start(&mut net, N1, &[N1]);
+    let mut net = founded(12, &[N1]);
     append(&mut net, N1, 1).unwrap();
     assert!(catch_unwind(AssertUnwindSafe(|| append(&mut net, N1, 0))).is_err());
     net.run_for(seconds(1));
@@ -304,6 +372,7 @@ fn a_large_command_fits_datagrams_and_a_larger_one_is_refused() {
     let mut net = Network::new(14);
     for id in [N1, N2, N3] {
         net.start(id, move |boot| Ensemble::new(config(&[N1, N2, N3]), id, Texts(0), boot.stored, 7, boot.now));
+        net.call(id, Ensemble::bootstrap);
     }
     net.run_until(|net| net[N1].is_ready());
     net.run_for(seconds(1));

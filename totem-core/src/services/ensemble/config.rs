@@ -26,7 +26,7 @@ pub struct EnsembleConfig {
 
 impl EnsembleConfig {
     /// The members, each with the address at which it receives. A member that joins later lists the present members
-    /// and itself. Members that were added or removed since are in the store, so a restart needs no new list.
+    /// and itself. A restart needs no new list while one member of the old list, or of those in the file, is left.
     pub fn new(members: impl IntoIterator<Item = (NodeId, SocketAddr)>) -> Self {
         Self {
             members: members.into_iter().collect(),
@@ -67,6 +67,7 @@ impl EnsembleConfig {
             short_way: true,
             check_interval: Some(CHECK_INTERVAL),
             state_version: self.state_version,
+            existing: true,
             ..Config::new(self.members.iter().map(|(node, _)| *node))
         }
     }

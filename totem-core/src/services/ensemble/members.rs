@@ -7,7 +7,7 @@ use crate::member::Member;
 use crate::services::{Batch, Position, Refusal, Request, RequestId, Services, VoterFault};
 use crate::wire::NodeId;
 use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -64,25 +64,27 @@ impl Members {
         present
     }
 
-    /// The nodes that the ring has to reach. A removed one stays while it votes, or has yet to learn of its removal.
+    /// The nodes that the ring has to reach. Two may have one address, if this member has missed a replacement.
     pub(super) fn peers(&mut self, services: &Services, member: &Member) -> Vec<(NodeId, SocketAddr)> {
         // A member that was down during a change learns of it from the lists of the others, before it has their state.
-        for (node, listed) in member.lists().lacking() {
-            self.known.extend(listed.addresses.values().next().map(|at| (node, *at)).filter(|_| node != self.me));
+        let (lists, own) = (member.lists(), self.own_address());
+        for (node, listed) in lists.lacking().into_iter().filter(|(node, _)| node.0 != 0) {
+            self.known.extend(listed.addresses.values().next().map(|at| (node, *at)));
         }
-        let mut present = self.present(services);
-        present.remove(&self.me);
-        self.known.extend(&present);
+        let present = self.present(services);
+        self.known.extend(present.iter().filter(|(node, _)| **node != self.me));
         let (voters, ring) = (services.voters(), member.status().ring.members);
-        let leaving = self.known.iter().filter(|(node, _)| voters.contains(node) || ring.contains(node));
-        let own = (self.me, self.own_address());
-        let (mut nodes, mut addresses) = (BTreeSet::new(), BTreeSet::new());
-        // The last of two members at one address is the one that was added there.
-        let (added, others): (Vec<_>, Vec<_>) =
-            present.into_iter().partition(|(it, _)| services.get(&key(*it)).is_some());
-        let all = [own].into_iter().chain(added).chain(others).chain(leaving.map(|(node, at)| (*node, *at)));
-        all.filter(|(node, at)| node.0 != 0 && !nodes.contains(node) && addresses.insert(*at) && nodes.insert(*node))
-            .collect()
+        let absent = || present.keys().filter(|node| !ring.contains(node));
+        // A removed member stays while it votes, or has yet to learn of its removal. An absent one that has not learnt
+        // of it either may be in a ring with it, and no ring is admitted that has an unlisted node.
+        let is_needed = |node: &NodeId| {
+            present.contains_key(node)
+                || voters.contains(node)
+                || ring.contains(node)
+                || absent().any(|other| lists.is_listed(*node, [*other]) == Some(true))
+        };
+        let peers = self.known.iter().filter(|(node, at)| **node == self.me || (**at != own && is_needed(node)));
+        peers.map(|(node, at)| (*node, *at)).collect()
     }
 
     /// The request that adds a member. It is refused with [`Refusal::Changed`] if the member has an entry already.

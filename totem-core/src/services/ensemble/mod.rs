@@ -67,6 +67,9 @@ enum Asked {
 ///     // Each round is a restart, with what the last one has stored.
 ///     let mut now = Duration::ZERO;
 ///     let mut one = Ensemble::new(config.clone(), NodeId(1), Counter(0), file.clone(), 7, now)?;
+///     if expected == 5 {
+///         one.bootstrap(now); // only when the ensemble is first set up
+///     }
 ///     one.propose(now, &5);
 ///     let reply = loop {
 ///         match one.poll_output() {
@@ -98,6 +101,8 @@ pub struct Ensemble<S: StateMachine> {
     asked: BTreeMap<RequestId, Asked>,
     outputs: VecDeque<EnsembleOutput<S::Reply>>,
     has_reported_fault: bool,
+    /// The members whose copies were last reported to differ.
+    differing: Vec<NodeId>,
     has_left: bool,
 }
 
@@ -144,6 +149,7 @@ impl<S: StateMachine> Ensemble<S> {
             asked: BTreeMap::new(),
             outputs: VecDeque::new(),
             has_reported_fault: false,
+            differing: Vec::new(),
             has_left: false,
         };
         ensemble.update_peers(now);
@@ -190,6 +196,18 @@ impl<S: StateMachine> Ensemble<S> {
     }
 
     // ---- requests ----------------------------------------------------------------------------------------------
+
+    /// Lets this member begin a new ensemble, once all members of its list have met and have had this call. Without it,
+    /// a member with an empty file waits for one that has the state.
+    ///
+    /// Call it **only when the ensemble is first set up**, not whenever the file is empty: members that have lost their
+    /// files would begin a second one.
+    pub fn bootstrap(&mut self, now: Duration) {
+        if !self.has_left {
+            self.raw.with_services(now, |services| services.change_bootstrap(now, |config| config.existing = false));
+            self.settle(now);
+        }
+    }
 
     /// Applies a command on all members. A member's commands take effect in the order in which it has proposed them.
     /// After [`RequestError::Unknown`], proposing it again may apply it twice.
@@ -245,7 +263,7 @@ impl<S: StateMachine> Ensemble<S> {
 
     /// Makes the present members the only voters, after a majority and its files are lost for good. **The lost members
     /// must be off and stay off**, or there are two ensembles. Commands that only they had are lost.
-    #[doc(alias("force_quorum", "bootstrap"))]
+    #[doc(alias = "force_quorum")]
     pub fn go_on_without_majority(&mut self, now: Duration) {
         if !self.has_left {
             self.raw.with_services(now, |services| services.found(now));
@@ -389,6 +407,10 @@ impl<S: StateMachine> Ensemble<S> {
         if let Some(fault) = self.services().faults.of(STATE).filter(|_| !self.has_reported_fault).cloned() {
             self.has_reported_fault = true;
             self.outputs.push_back(EnsembleOutput::Stopped(fault));
+        }
+        if let Some((_, members)) = self.raw.services.view.checks().differing().find(|(_, it)| **it != self.differing) {
+            self.differing.clone_from(members);
+            self.outputs.push_back(EnsembleOutput::Differs(members.clone()));
         }
     }
 

@@ -40,7 +40,10 @@ pub enum EnsembleOutput<R> {
     View(View),
     /// This member's copy of the state cannot be used until a restart. It still stores the commands, and votes.
     Stopped(StateFault),
-    /// This member was removed, and has left. Delete its file.
+    /// The copies of these members differ from this one's: `apply` is not deterministic, or the initial values differ.
+    /// No copy stops, because no majority agrees.
+    Differs(Vec<NodeId>),
+    /// This member was removed, and has left for good.
     Removed,
 }
 
