@@ -36,6 +36,12 @@ impl Stepped {
         config.members.iter().any(|(name, _)| name == member)
     }
 
+    /// Whether processes with these configurations hear each other. Without links, simulated ones always would.
+    pub fn meet(a: &Config, b: &Config) -> bool {
+        let namespaces = a.namespace.as_ref().zip(b.namespace.as_ref());
+        a.secret == b.secret && a.cluster == b.cluster && namespaces.is_none_or(|(a, b)| a == b)
+    }
+
     /// The state directory of a configuration.
     pub fn state_dir(config: &Config) -> Option<&Path> {
         config.state_dir.as_deref()

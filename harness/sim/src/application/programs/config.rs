@@ -107,7 +107,12 @@ impl Builder {
         if self.programs.configure.is_some() && self.programs.disks.is_some() {
             return Err(BuildError::DisksChosenTwice);
         }
-        self.fleet_configs().into_iter().try_for_each(|config| config.map(drop).map_err(BuildError::Nodes))
+        let configs: Vec<_> = self.fleet_configs().into_iter().collect::<Result<_, _>>().map_err(BuildError::Nodes)?;
+        if configs.iter().any(|a| configs.iter().any(|b| !Stepped::meet(a, b))) {
+            let problem = "the configurations differ in their secret, cluster name or namespace, so they form no fleet";
+            return Err(BuildError::Nodes(problem.to_owned()));
+        }
+        Ok(())
     }
 
     pub(crate) fn fleet_timeouts(&self) -> Timeouts {

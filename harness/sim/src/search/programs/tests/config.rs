@@ -78,9 +78,10 @@ fn a_config_that_does_not_fit_the_test_is_refused() {
         other => panic!("{other:?}"),
     };
     type Configure = fn(&Place<'_>) -> Config;
-    let cases: [(Configure, &str); 5] = [
+    let cases: [(Configure, &str); 6] = [
         (|place| Config::new(place.node), "no place for its data"),
         (|place| production(place.node).secret("short"), "can be guessed"),
+        (|place| production(place.node).namespace(place.node), "they form no fleet"),
         (|_| production("n1"), "n2 cannot join: its Config is for 'n1'"),
         (|place| production(place.node).members([("n1", "10.0.0.1"), ("n9", "10.0.0.9")]), "'n9' is not one of"),
         (|place| production(place.node).members([("n9", "10.0.0.9")]).read_only(), "not simulated"),
