@@ -95,6 +95,25 @@ impl Agenda {
         self.by_step.get(step)?.iter().filter_map(|number| self.tasks.get(number)).find(|task| task.stage == stage)
     }
 
+    /// Whether a step waits, and no other step has to end before it.
+    pub(super) fn is_ready(&self, step: &Step) -> bool {
+        let Some(task) = self.find(step, Stage::Waiting) else { return false };
+        let (mut inputs, mut seen) = (task.inputs.clone(), FxHashSet::default());
+        while let Some(number) = inputs.pop() {
+            match self.tasks.get(&number).filter(|_| seen.insert(number)) {
+                Some(input) if input.is_real() => return false,
+                Some(input) => inputs.extend(&input.inputs),
+                None => {}
+            }
+        }
+        true
+    }
+
+    /// Whether a step waits or is under way.
+    pub(super) fn has(&self, step: &Step) -> bool {
+        [Stage::Begun, Stage::Waiting].into_iter().any(|stage| self.find(step, stage).is_some())
+    }
+
     fn insert(&mut self, task: Task) {
         let number = task.action.element.id;
         if let Some(step) = Step::of(&task.action) {
@@ -107,11 +126,19 @@ impl Agenda {
         self.tasks.last_key_value().map_or(1, |(number, _)| number + 1)
     }
 
-    /// Adds an action that no plan has asked for. It ends the current plan.
+    /// Adds an action that no plan has asked for. It ends the current plan, and stays when later ones are given up.
     pub(super) fn add_unplanned(&mut self, mut action: Action) {
         self.abort();
         action.element.id = self.next_number();
-        self.insert(Task { action, inputs: Vec::new(), priority: 0, stage: Stage::Waiting, is_superseded: true });
+        self.insert(Task { action, inputs: Vec::new(), priority: 1, stage: Stage::Waiting, is_superseded: true });
+    }
+
+    /// Lets a step that is under way wait again.
+    pub(super) fn offer_again(&mut self, step: &Step) {
+        let number = self.find(step, Stage::Begun).map(|task| task.action.element.id);
+        if let Some(task) = number.and_then(|number| self.tasks.get_mut(&number)) {
+            task.stage = Stage::Waiting;
+        }
     }
 
     /// Marks the waiting task for a step as begun, and returns its action.

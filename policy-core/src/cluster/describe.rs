@@ -11,8 +11,8 @@ use std::time::Duration;
 /// [`online`](Self::online) adds a node. The other calls do so only in the first list of nodes of a
 /// [new](Self::new) cluster, which the next service or constraint ends. After that, an unknown name is an error.
 impl Cluster {
-    /// A node that is a member and can run services. One that was offline or lost comes back with nothing running; one
-    /// in standby leaves it.
+    /// A node that is a member and can run services. One that was offline or fenced comes back with nothing running.
+    /// One that was only lost keeps its services and scores, and is probed again. One in standby leaves it.
     pub fn online(self, node: impl Into<String>) -> Self {
         let node = node.into();
         self.set(Set::PresentAttributes(node.clone()), "standby", "off").node(node, NodeEvent::Up)
@@ -223,6 +223,7 @@ impl Cluster {
 
     /// No two of the resources run on nodes with the same value of an [`attribute`](Self::attribute), such as a zone or
     /// a rack. If there are too few values, the later resources do not run. The copies of a clone cannot be spread.
+    /// A node without the attribute runs none of them.
     pub fn spread(self, resources: impl IntoIterator<Item: AsRef<str>>, attribute: impl Into<String>) -> Self {
         let (all, attribute) = (Vec::from_iter(resources), attribute.into());
         let pairs =

@@ -10,17 +10,23 @@ use super::{ClusterError, Origin};
 use crate::Options;
 use crate::scheduler::graph::{Action, ElementKind};
 use crate::scheduler::model::{Model, NodeIx, ResourceFlags, ResourceIx};
-use cib_core::Document;
 use cib_core::cib::pairs;
+use cib_core::{Document, XmlNode};
 
 /// The id of the set of options with the assumption. It tells that from a choice of the user.
 const ASSUMED: &str = "no-fence-device";
 
 pub(super) fn is_left_to_caller(cib: &Document, origin: Origin) -> bool {
-    let is_choice = |n| matches!(cib.attr(n, "name"), Some("fencing-enabled" | "stonith-enabled"));
-    origin == Origin::Calls
-        && !within(cib, "resources").any(|n| cib.attr(n, "class") == Some("stonith"))
-        && !within(cib, "crm_config").any(is_choice)
+    origin == Origin::Calls && !has_device(cib) && choices(cib).next().is_none()
+}
+
+fn has_device(cib: &Document) -> bool {
+    within(cib, "resources").any(|n| cib.attr(n, "class") == Some("stonith"))
+}
+
+/// The options that turn fencing on or off.
+fn choices(cib: &Document) -> impl Iterator<Item = XmlNode> {
+    within(cib, "crm_config").filter(|&n| matches!(cib.attr(n, "name"), Some("fencing-enabled" | "stonith-enabled")))
 }
 
 pub(super) fn has_lost_node(cib: &Document) -> bool {
@@ -39,10 +45,28 @@ fn assume(cib: &mut Document, name: &str, value: &str) {
 /// Undoes [`assume_off`]. Returns whether there was such an assumption.
 pub(super) fn forget_assumption(cib: &mut Document) -> bool {
     let Some(set) = within(cib, "crm_config").find(|&n| cib.id(n) == Some(ASSUMED)) else { return false };
-    let is_assumed = |&n: &_| ["name", "value"].map(|it| cib.attr(n, it)) == ["fencing-enabled", "false"].map(Some);
-    let Some(pair) = cib.children(set).find(is_assumed) else { return false };
-    cib.remove(if cib.nodes(set).count() == 1 { set } else { pair });
+    let Some(pair) = cib.children(set).find(|&n| turns_off(cib, n)) else { return false };
+    remove_option(cib, pair);
     true
+}
+
+/// The same for release 0.6.0, which wrote its assumption like any option. Only a device, another spelling or a second
+/// value shows that the user has made a choice.
+pub(super) fn forget_unmarked_assumption(cib: &mut Document) -> bool {
+    let [pair] = Vec::from_iter(choices(cib))[..] else { return false };
+    let is_assumed = turns_off(cib, pair) && !has_device(cib);
+    if is_assumed {
+        remove_option(cib, pair);
+    }
+    is_assumed
+}
+
+fn turns_off(cib: &Document, pair: XmlNode) -> bool {
+    ["name", "value"].map(|it| cib.attr(pair, it)) == ["fencing-enabled", "false"].map(Some)
+}
+
+fn remove_option(cib: &mut Document, pair: XmlNode) {
+    cib.remove(cib.parent(pair).filter(|&set| cib.nodes(set).count() == 1).unwrap_or(pair));
 }
 
 /// Prepares a document for the scheduler, and returns the fencings that the caller has yet to confirm.

@@ -153,6 +153,19 @@ impl<'a> History<'a> {
         }
     }
 
+    /// The digest of the parameters with which one of these operations has left or found the service active.
+    pub(super) fn digest(self, operations: &[&str]) -> Option<String> {
+        let entry = self.entries().filter(|it| !it.is_recurring()).max_by_key(|it| (it.call() < 0, it.call()))?;
+        let is_active = [SUCCESS, PROMOTED].map(i64::from).contains(&entry.number("rc-code"));
+        let digest = self.0.attr(entry.1, DIGEST)?;
+        (is_active && operations.contains(&entry.text("operation"))).then(|| digest.to_owned())
+    }
+
+    /// The entries of the recurring operations, without their failures.
+    pub(super) fn recurring(self) -> Vec<XmlNode> {
+        self.entries().filter(|it| it.is_recurring() && !it.is_failure()).map(|it| it.1).collect()
+    }
+
     /// The recurring operations in effect. Any change of the service's state ends the earlier ones.
     pub(super) fn monitors(self) -> impl Iterator<Item = Entry<'a>> {
         let changes =

@@ -3,8 +3,10 @@
 use super::agenda::{Agenda, Stage, Task};
 use super::promotion::{Holders, Replicas};
 use super::{ClusterError, Origin};
+use crate::Step;
 use crate::scheduler::graph::{Action, ElementKind, Primitive};
 use cib_core::{Document, XmlNode};
+use std::collections::BTreeMap;
 use std::str::FromStr;
 
 const ELEMENT: &str = "metronome";
@@ -26,6 +28,17 @@ pub(super) struct Memory {
     pub(super) removed: Vec<String>,
     pub(super) replicas: Replicas,
     pub(super) agenda: Agenda,
+    /// The steps that `begun` has named, and whether a result from before the node was switched off may still come.
+    announced: BTreeMap<StepKey, bool>,
+    /// By node and service, the digest of the parameters that it may run with, where its history no longer has that.
+    pub(super) digests: BTreeMap<(String, String), String>,
+}
+
+/// The node, service and operation of a step.
+type StepKey = [String; 3];
+
+fn key(step: &Step) -> StepKey {
+    [step.node(), step.service(), Some(step.operation())].map(|it| it.unwrap_or_default().to_owned())
 }
 
 fn element(cib: &Document) -> Option<XmlNode> {
@@ -37,7 +50,31 @@ impl Memory {
         self.removed.iter().any(|removed| removed == name)
     }
 
+    pub(super) fn announce(&mut self, step: &Step) {
+        self.announced.entry(key(step)).or_default();
+    }
+
+    pub(super) fn was_announced(&self, step: &Step) -> bool {
+        self.announced.contains_key(&key(step))
+    }
+
+    /// Whether a result may be the one that was missing when the node was switched off. That holds for one result.
+    pub(super) fn take_overdue(&mut self, step: &Step) -> bool {
+        self.announced.get_mut(&key(step)).is_some_and(std::mem::take)
+    }
+
+    /// Notes that nothing runs on a node any more. The results of its steps under way are overdue from now on.
+    pub(super) fn switch_off(&mut self, node: &str) {
+        let interrupted = self.agenda.under_way().filter(|step| step.node() == Some(node));
+        self.announced.extend(interrupted.map(|step| (key(&step), true)));
+        self.agenda.leave(node, true);
+        self.digests.retain(|(other, _), _| other != node);
+    }
+
     pub(super) fn note_removal(&mut self, name: &str) {
+        // A later node of this name is another machine.
+        self.replicas.0.values_mut().for_each(|holders| _ = holders.nodes.remove(name));
+        self.announced.retain(|[node, service, _], is_overdue| *is_overdue || node != name && service != name);
         if !self.was_removed(name) {
             self.removed.push(name.to_owned());
             self.removed.drain(..self.removed.len().saturating_sub(MAX_REMOVED));
@@ -50,7 +87,13 @@ impl Memory {
             let nodes = it.all("node", |node| node.value("name"))?;
             Ok((it.value("service")?, Holders { nodes, had_primary: it.value("had-primary")? }))
         };
+        let announced = |it: Reader<'_>| {
+            Ok(([it.value("node")?, it.value("service")?, it.value("operation")?], it.value("overdue")?))
+        };
+        let digest = |it: Reader<'_>| Ok(((it.value("node")?, it.value("service")?), it.value("value")?));
         Ok(Memory {
+            announced: top.all("announced", announced)?,
+            digests: top.all("digest", digest)?,
             origin: top.text("origin").map(|_| top.choice("origin", &ORIGINS)).transpose()?,
             results: top.value("results")?,
             removed: top.all("removed", |it| it.value("name"))?,
@@ -68,7 +111,7 @@ impl Memory {
             cib.remove(old);
         }
         let is_empty = self.removed.is_empty() && self.replicas.0.is_empty() && self.agenda.is_empty();
-        if is_empty && self.origin.is_none() && self.results == 0 {
+        if is_empty && self.announced.is_empty() && self.origin.is_none() && self.results == 0 {
             return;
         }
         let root = cib.root();
@@ -82,6 +125,14 @@ impl Memory {
             let all =
                 cib.append_with(top, "replicas", &[("service", service), ("had-primary", &had_primary.to_string())]);
             nodes.iter().for_each(|node| _ = cib.append_with(all, "node", &[("name", node)]));
+        }
+        for ([node, service, operation], is_overdue) in &self.announced {
+            let step = [("node", &**node), ("service", service), ("operation", operation)];
+            let element = cib.append_with(top, "announced", &step);
+            cib.set_attr(element, "overdue", &is_overdue.to_string());
+        }
+        for ((node, service), digest) in &self.digests {
+            cib.append_with(top, "digest", &[("node", node), ("service", service), ("value", digest)]);
         }
         if !self.agenda.is_empty() {
             cib.set_attr(top, "configuration", &self.agenda.configuration);

@@ -1,6 +1,6 @@
 //! The reports of a program that carries out steps.
 
-use super::agenda::{DIGEST, Stage};
+use super::agenda::{Agenda, DIGEST, Stage};
 use super::declaration::{Call, Fact};
 use super::error::require;
 use super::history::{self, ERROR, History, Membership, ORIGIN};
@@ -49,9 +49,12 @@ impl Cluster {
         self.push(Call::Fact(Fact::Step { step: step.clone(), result: None, now: now.into().0 }));
     }
 
-    /// A step has ended, or a monitor has made a check. This implies [`begun`](Self::begun).
+    /// A step has ended, or a monitor has made a check. Report each result once.
     ///
-    /// A result is ignored if it is obsolete: its node has been fenced or shut down, or its monitor has ended.
+    /// It counts if the step is under way or the monitor is in effect. It also counts if the step is ready, unless
+    /// [`begun`](Self::begun) has ever been called for an equal one. Any other result is ignored, and so is one from
+    /// before its node was fenced. If that could be the result of an equal step that is under way, and would show a
+    /// service stopped or a node fenced, the step is ready again.
     pub fn ended(&mut self, step: &Step, result: StepResult, now: impl Into<Time>) {
         self.push(Call::Fact(Fact::Step { step: step.clone(), result: Some(result), now: now.into().0 }));
     }
@@ -75,7 +78,7 @@ impl Status<'_> {
     pub(super) fn report(&mut self, step: &Step, result: Option<StepResult>, now: i64) -> Result<(), ClusterError> {
         let Some(name) = step.node() else { return require(false, &step.to_string(), "a step that can be taken") };
         let is_gone = |name: &str, is_known: bool| !is_known && self.memory.was_removed(name);
-        let is_planned = [Stage::Begun, Stage::Waiting].iter().any(|&it| self.memory.agenda.find(step, it).is_some());
+        let is_planned = self.memory.agenda.has(step);
         let has_service = |name| is_planned || self.names.resource(name).is_ok() || self.model.resource(name).is_some();
         if is_gone(name, self.model.node(name).is_some())
             || step.service().is_some_and(|it| is_gone(it, has_service(it)))
@@ -84,52 +87,74 @@ impl Status<'_> {
         }
         let node = self.node(name)?;
         let Some(state) = self.copy.state_of(&self.model, node) else { return Ok(()) };
+        let is_begun = self.memory.agenda.find(step, Stage::Begun).is_some();
+        if result.is_some() && self.memory.take_overdue(step) && !(is_begun && activates(step.operation())) {
+            self.memory.agenda.offer_again(step);
+            return Ok(());
+        }
         if Membership::of(self.copy.cib, state) == Membership::Down && !is_planned {
             return Ok(());
         }
         self.copy.clock = now;
         self.memory.agenda.expire(now);
-        if self.memory.agenda.find(step, Stage::Begun).is_none() {
-            let is_recurring = !step.interval().is_zero() && !matches!(step, Step::Cancel { .. });
-            if let Some(result) = result.filter(|_| is_recurring) {
-                return self.check(step, result, node, state);
-            }
-            if result.is_some_and(|result| !is_planned && self.is_repetition(step, result, state)) {
-                return Ok(());
-            }
-            if !self.follow_plan_with(step)? {
-                if is_recurring && self.monitor(step, state).is_some() {
+        let is_recurring = !step.interval().is_zero() && !matches!(step, Step::Cancel { .. });
+        match result {
+            _ if is_begun => {}
+            Some(result) if is_recurring => return self.check(step, result, node, state),
+            Some(_) => {
+                if self.memory.was_announced(step) || !self.is_ready(step)? {
                     return Ok(());
                 }
-                let action = self.unplanned(step, node, state)?;
-                self.memory.agenda.add_unplanned(action);
+                self.begin(step, node, state);
             }
-            self.begin(step, node, state);
+            None => {
+                if !self.follow_plan_with(step)? {
+                    if is_recurring && self.monitor(step, state).is_some() {
+                        return Ok(());
+                    }
+                    let action = self.unplanned(step, node, state)?;
+                    self.memory.agenda.add_unplanned(action);
+                }
+                if !is_recurring {
+                    self.memory.announce(step);
+                }
+                self.begin(step, node, state);
+            }
         }
         result.into_iter().for_each(|result| self.end(step, result, node, state));
         Ok(())
     }
 
-    /// Whether the current plan or the next one has this step. In the second case, that plan becomes the current one.
-    fn follow_plan_with(&mut self, step: &Step) -> Result<bool, ClusterError> {
-        if self.memory.agenda.find(step, Stage::Waiting).is_some() {
+    /// Whether a step may begin now. If it is one of the next plan, that becomes the current one.
+    fn is_ready(&mut self, step: &Step) -> Result<bool, ClusterError> {
+        if self.memory.agenda.is_ready(step) {
             return Ok(true);
         }
+        Ok(!self.memory.agenda.is_current() && self.follow_next_plan_if(|next| next.is_ready(step))?)
+    }
+
+    /// Whether the current plan or the next one has this step. In the second case, that plan becomes the current one.
+    fn follow_plan_with(&mut self, step: &Step) -> Result<bool, ClusterError> {
+        let has_step = |agenda: &Agenda| agenda.find(step, Stage::Waiting).is_some();
+        Ok(has_step(&self.memory.agenda) || self.follow_next_plan_if(has_step)?)
+    }
+
+    fn follow_next_plan_if(&mut self, is_wanted: impl Fn(&Agenda) -> bool) -> Result<bool, ClusterError> {
         // The planner reads the replicas from the document.
         self.memory.write(self.copy.cib);
         let next = self.memory.agenda.with_next_plan(self.copy.cib, self.origin, self.copy.clock)?;
-        let has_step = next.find(step, Stage::Waiting).is_some();
-        if has_step {
+        let follows = is_wanted(&next);
+        if follows {
             self.memory.agenda = next;
         }
-        Ok(has_step)
+        Ok(follows)
     }
 
     fn begin(&mut self, step: &Step, node: NodeIx, state: XmlNode) {
         let Some(action) = self.memory.agenda.begin(step) else { return };
         match action.element.operation.as_str() {
             // The service may be active from now on, also if the node is lost.
-            "start" | "promote" | "migrate_to" | "migrate_from" => {
+            operation if activates(operation) => {
                 self.record(state, &action, history::pending(self.copy.clock));
             }
             operation if operation != "cancel" && action.interval_ms() > 0 => {
@@ -151,7 +176,7 @@ impl Status<'_> {
                 found.into_iter().for_each(|r| self.note_found(r, node));
             }
         } else if as_expected && matches!(step, Step::Fence { .. }) {
-            self.memory.agenda.leave(self.model.node_name(node), true);
+            self.memory.switch_off(self.model.node_name(node));
             self.copy.set_state(state, Target::Down, ORIGIN);
             self.copy.forget(state);
             if self.model[node].is_remote_type() {
@@ -160,20 +185,6 @@ impl Status<'_> {
         } else if as_expected {
             self.copy.tidy_up(&self.model, std::iter::once(&action));
         }
-    }
-
-    /// Whether the newest result of the step's service is this one.
-    fn is_repetition(&mut self, step: &Step, result: StepResult, state: XmlNode) -> bool {
-        let (operation, now) = (step.operation(), self.copy.clock);
-        let latest = step.service().and_then(|service| History::of(&mut self.copy, state, service)?.latest());
-        latest.is_some_and(|entry| {
-            let expected = if operation == "monitor" { Role::Stopped.exit_code() } else { history::SUCCESS };
-            let (status, rc) = result.codes(operation, expected);
-            // A later failure is another attempt.
-            entry.text("operation") == operation
-                && ["op-status", "rc-code", "interval"].map(|it| entry.number(it)) == [status.into(), rc.into(), 0]
-                && (rc != ERROR || entry.number("last-rc-change") == now)
-        })
     }
 
     /// For a monitor in effect: its expected exit code, its digest, and whether it has failed.
@@ -188,22 +199,10 @@ impl Status<'_> {
 
     /// Records the result of a monitor's check. Like a node, it records only changes.
     fn check(&mut self, step: &Step, result: StepResult, node: NodeIx, state: XmlNode) -> Result<(), ClusterError> {
-        let is_planned = self.memory.agenda.find(step, Stage::Waiting).is_some();
-        if is_planned && self.memory.agenda.ready(Default::default()).contains(step)
-            || !is_planned && self.monitor(step, state).is_none() && self.begins_next_plan(step)?
-        {
+        if self.memory.agenda.is_ready(step) || self.monitor(step, state).is_none() && self.is_ready(step)? {
             self.begin(step, node, state);
         }
-        let service = step.service().unwrap_or_default();
-        let Some((expected, digest, has_failed)) = self.monitor(step, state) else {
-            // The monitor has ended, or is not known. Only the failure of a healthy service still matters.
-            let is_active = history::role(&mut self.copy, state, service).is_some_and(|role| role != Role::Stopped);
-            if result == StepResult::Failed && is_active && !self.is_changing(step) {
-                self.services(service, node)?.into_iter().for_each(|r| self.fail(r, node, state));
-                self.memory.agenda.abort();
-            }
-            return Ok(());
-        };
+        let Some((expected, digest, has_failed)) = self.monitor(step, state) else { return Ok(()) };
         let (status, rc) = result.codes("monitor", expected);
         if rc != expected && !has_failed && !self.is_changing(step) {
             let mut action = self.unplanned(step, node, state)?;
@@ -215,14 +214,6 @@ impl Status<'_> {
         Ok(())
     }
 
-    /// Whether there is no current plan, and the next one can begin with this step. It then becomes the current one.
-    fn begins_next_plan(&mut self, step: &Step) -> Result<bool, ClusterError> {
-        let agenda = &self.memory.agenda;
-        Ok(!agenda.is_current()
-            && self.follow_plan_with(step)?
-            && self.memory.agenda.ready(Default::default()).contains(step))
-    }
-
     /// Whether a step under way changes the role of this step's service on its node.
     fn is_changing(&self, step: &Step) -> bool {
         self.memory.agenda.under_way().any(|other| {
@@ -232,7 +223,7 @@ impl Status<'_> {
     }
 
     /// The action of a step that no plan has.
-    fn unplanned(&mut self, step: &Step, node: NodeIx, state: XmlNode) -> Result<Action, ClusterError> {
+    pub(super) fn unplanned(&mut self, step: &Step, node: NodeIx, state: XmlNode) -> Result<Action, ClusterError> {
         let interval_ms = u32::try_from(step.interval().as_millis()).unwrap_or(u32::MAX);
         let mut action = match step.service() {
             Some(service) => {
@@ -261,8 +252,13 @@ impl Status<'_> {
     }
 }
 
+/// Whether a service may be active, or promoted, as soon as this operation has begun.
+fn activates(operation: &str) -> bool {
+    matches!(operation, "start" | "promote" | "migrate_to" | "migrate_from")
+}
+
 /// Sets an attribute of an action, and keeps them sorted.
-fn set(action: &mut Action, name: &str, value: &str) {
+pub(super) fn set(action: &mut Action, name: &str, value: &str) {
     match action.attributes.binary_search_by(|(other, _)| other.as_str().cmp(name)) {
         Ok(at) => action.attributes[at].1 = value.to_owned(),
         Err(at) => action.attributes.insert(at, (name.to_owned(), value.to_owned())),

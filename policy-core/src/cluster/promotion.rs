@@ -2,14 +2,15 @@
 //!
 //! Only a copy that can have the primary's data gets a score: one that ran when a primary was last seen.
 
+use super::agenda::Agenda;
 use super::history::{self, Membership};
 use super::memory::Memory;
 use super::names::within;
 use super::{ClusterError, Origin, Role};
-use crate::Options;
 use crate::display::report::displayed_id;
 use crate::display::simulate::Copy;
 use crate::scheduler::model::{self, Model, NodeIx, ResourceFlags, ResourceIx};
+use crate::{Options, Step};
 use cib_core::Document;
 use cib_core::cib::pairs;
 use cib_core::xml::sanitize_id;
@@ -43,14 +44,17 @@ fn promotable_services(m: &Model) -> BTreeMap<&str, Vec<ResourceIx>> {
 }
 
 impl Replicas {
-    /// Notes the copies that run now, if one of them is promoted.
-    pub(super) fn observe(&mut self, copy: &mut Copy<'_>, service: &str) {
+    /// Notes the copies that run now, if one of them is promoted. One that awaits a probe may have stopped long ago.
+    pub(super) fn observe(&mut self, copy: &mut Copy<'_>, service: &str, agenda: &Agenda) {
         let (mut nodes, mut had_primary) = (BTreeSet::new(), false);
         for state in history::node_states(copy.cib).collect::<Vec<_>>() {
             let role = history::role(copy, state, service);
             if Membership::of(copy.cib, state) == Membership::Up && role.is_some_and(|role| role != Role::Stopped) {
-                nodes.extend(copy.cib.attr(state, "uname").map(str::to_owned));
-                had_primary |= role == Some(Role::Promoted);
+                let node = copy.cib.attr(state, "uname").unwrap_or_default();
+                if !agenda.has(&Step::Probe { service: service.into(), on: node.into() }) {
+                    nodes.insert(node.to_owned());
+                    had_primary |= role == Some(Role::Promoted);
+                }
             }
         }
         if had_primary {
@@ -58,12 +62,13 @@ impl Replicas {
         }
     }
 
-    /// Does that for all services, and forgets the nodes and services that are no longer configured.
-    pub(super) fn observe_all(&mut self, copy: &mut Copy<'_>, m: &Model) {
+    /// Does that for all services, and forgets the nodes and services that are no longer configured. If no node
+    /// with the data is left, no copy is promoted.
+    pub(super) fn observe_all(&mut self, copy: &mut Copy<'_>, m: &Model, agenda: &Agenda) {
         let services = promotable_services(m);
         self.0.values_mut().for_each(|holders| holders.nodes.retain(|node| m.node(node).is_some()));
-        self.0.retain(|service, holders| services.contains_key(service.as_str()) && !holders.nodes.is_empty());
-        services.keys().for_each(|service| self.observe(copy, service));
+        self.0.retain(|service, _| services.contains_key(service.as_str()));
+        services.keys().for_each(|service| self.observe(copy, service, agenda));
     }
 
     /// Notes a copy that runs although no step has started it.
@@ -76,9 +81,7 @@ impl Replicas {
 
     /// The nodes on which a service with these copies may be promoted.
     fn candidates(&self, m: &Model, service: &str, copies: &[ResourceIx]) -> BTreeSet<NodeIx> {
-        // A single copy has nobody to replicate to, so its data must be where all nodes reach it.
-        let replicates = m[m.top(copies[0])].clone_state().is_some_and(|clone| clone.clone_max > 1);
-        let mut nodes: BTreeSet<NodeIx> = match self.0.get(service).filter(|_| replicates) {
+        let mut nodes: BTreeSet<NodeIx> = match self.0.get(service) {
             Some(holders) => holders.nodes.iter().filter_map(|name| m.node(name)).collect(),
             None => return m.nodes_in_order().collect(),
         };

@@ -57,7 +57,8 @@ impl State {
             fencing::assume_off(&mut cib);
         }
         promotion::add_default_scores(&mut cib, self.origin, EARLIEST)?;
-        let memory = Memory { origin: Some(self.origin).filter(|it| it.is_described()), ..Memory::read(&cib)? };
+        let mut memory = Memory::read(&cib)?;
+        memory.origin = Some(self.origin).filter(|it| it.is_described());
         memory.write(&mut cib);
         Ok(cib)
     }
@@ -72,7 +73,7 @@ impl State {
             }
             None if history::has_only_declared_nodes(&cib) => {
                 promotion::remove_scores(&mut cib, |_, score| score == "1");
-                Origin::Text
+                if fencing::forget_unmarked_assumption(&mut cib) { Origin::Calls } else { Origin::Text }
             }
             None => Origin::Cib,
         };
@@ -96,13 +97,16 @@ impl State {
 
     /// The state when the steps under way have succeeded.
     pub(crate) fn outlook(&self, now: i64) -> Result<State, ClusterError> {
-        let agenda = Memory::read(&self.cib)?.agenda;
-        if agenda.is_empty() {
+        let mut memory = Memory::read(&self.cib)?;
+        if memory.agenda.is_empty() {
             return Ok(self.clone());
         }
-        let steps = agenda.under_way().filter(|step| history::is_reachable(&self.cib, step));
-        let facts = Vec::from_iter(steps.map(|step| Fact::Step { step, result: Some(StepResult::Ok), now }));
+        let steps = Vec::from_iter(memory.agenda.under_way().filter(|step| history::is_reachable(&self.cib, step)));
+        steps.iter().for_each(|step| _ = memory.take_overdue(step));
+        let facts =
+            Vec::from_iter(steps.into_iter().map(|step| Fact::Step { step, result: Some(StepResult::Ok), now }));
         let mut cib = Document::clone(&self.cib);
+        memory.write(&mut cib);
         status::write(&mut cib, &Vec::from_iter(&facts), self.origin, Some(now))?;
         Ok(State::new(cib, self.origin))
     }
@@ -110,12 +114,13 @@ impl State {
     /// The state when all actions of a graph have succeeded, and its model. `m` has decided the graph.
     pub(crate) fn after(&self, m: &Model, graph: &CompactGraph, now: i64) -> Result<(State, Model), ClusterError> {
         let mut cib = Document::clone(&self.cib);
-        let mut memory = Memory { agenda: agenda::Agenda::default(), ..Memory::read(&cib)? };
+        let mut memory = Memory::read(&cib)?;
+        (memory.agenda, memory.digests) = Default::default();
         execute_compact(&mut Copy::new(&mut cib, now, false), m, graph, &[], &mut Report::new());
         let mut copy = Copy::new(&mut cib, now, false);
         copy.tidy_up(m, Sequence::of(graph).order.iter().map(|&at| &graph.steps[at].action));
         if self.origin.is_described() {
-            memory.replicas.observe_all(&mut copy, m);
+            memory.replicas.observe_all(&mut copy, m, &memory.agenda);
         }
         memory.write(&mut cib);
         let state = State::new(cib, self.origin);

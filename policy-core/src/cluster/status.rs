@@ -3,19 +3,20 @@
 use super::agenda::DIGEST;
 use super::declaration::{Condition, Fact, NodeEvent};
 use super::error::require;
-use super::history::{self, ERROR, Membership, ORIGIN, SUCCESS};
+use super::history::{self, ERROR, History, Membership, ORIGIN, SUCCESS};
 use super::memory::Memory;
 use super::names::Names;
+use super::progress::set;
 use super::promotion::is_promotable;
 use super::time::EARLIEST;
 use super::{ClusterError, Origin, Role};
-use crate::Options;
 use crate::coordinator::controller::{Report, counts_as_failure, op_status};
 use crate::display::report::{self, displayed_id};
 use crate::display::simulate::{Copy, Target};
 use crate::scheduler::graph::{Action, ElementKind, Primitive};
 use crate::scheduler::model::{Model, NodeFlags, NodeIx, ResourceIx, Symbol, Task, TextMap};
 use crate::scheduler::status::digest::digests;
+use crate::{Options, Step};
 use cib_core::{Document, XmlNode};
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -53,7 +54,7 @@ pub(super) fn write(cib: &mut Document, facts: &[&Fact], origin: Origin, now: Op
     let mut status = Status { copy: Copy::new(cib, 0, false), model, names, copies, memory, origin };
     if origin.is_described() {
         status.assume_online();
-        status.memory.replicas.observe_all(&mut status.copy, &status.model);
+        status.memory.replicas.observe_all(&mut status.copy, &status.model, &status.memory.agenda);
     }
     for fact in facts {
         if status.write(fact, now)? {
@@ -61,7 +62,7 @@ pub(super) fn write(cib: &mut Document, facts: &[&Fact], origin: Origin, now: Op
         }
     }
     if origin.is_described() {
-        status.memory.replicas.observe_all(&mut status.copy, &status.model);
+        status.memory.replicas.observe_all(&mut status.copy, &status.model, &status.memory.agenda);
     }
     status.memory.write(status.copy.cib);
     Ok(())
@@ -120,7 +121,8 @@ impl Status<'_> {
     fn change_node(&mut self, node: NodeIx, event: NodeEvent) -> bool {
         let Some(state) = self.copy.state_of(&self.model, node) else { return false };
         let has_joined = self.copy.cib.attr(state, "join") == Some("member");
-        let target = match (event, Membership::of(self.copy.cib, state)) {
+        let membership = Membership::of(self.copy.cib, state);
+        let target = match (event, membership) {
             (NodeEvent::Up, Membership::Up) if has_joined => return false,
             (NodeEvent::Named, _) | (NodeEvent::Lost, Membership::Lost) => return false,
             (NodeEvent::Down | NodeEvent::Lost, Membership::Down) => return false,
@@ -129,9 +131,46 @@ impl Status<'_> {
             (NodeEvent::Down, _) => Target::Down,
         };
         self.memory.agenda.abort();
-        self.memory.agenda.leave(self.model.node_name(node), target == Target::Down);
-        self.copy.declare_node(&self.model, node, target, ORIGIN);
+        match target {
+            Target::Down => self.memory.switch_off(self.model.node_name(node)),
+            _ => self.memory.agenda.leave(self.model.node_name(node), false),
+        }
+        if target == Target::Up && membership == Membership::Lost {
+            self.copy.set_state(state, target, ORIGIN);
+            self.probe_again(node, state);
+        } else {
+            self.copy.declare_node(&self.model, node, target, ORIGIN);
+        }
         true
+    }
+
+    /// Has the services on a node probed that returns without having been fenced. Until then, those that were active
+    /// count as such, unless fencing is off: then they have been taken for stopped since the node was lost.
+    fn probe_again(&mut self, node: NodeIx, state: XmlNode) {
+        let (cib, on) = (&*self.copy.cib, self.model.node_name(node).to_owned());
+        let steps = self.memory.agenda.under_way().filter(|step| step.node() == Some(&on));
+        let busy: FxHashSet<_> = steps.filter_map(|step| step.service().map(str::to_owned)).collect();
+        let histories = cib.path(state, &["lrm", "lrm_resources"]).into_iter().flat_map(|all| cib.children(all));
+        let histories = Vec::from_iter(histories.filter_map(|it| Some((it, cib.id(it)?.to_owned()))));
+        let mut obsolete = Vec::new();
+        for (element, service) in histories.into_iter().filter(|(_, service)| !busy.contains(service)) {
+            let role = history::role(&mut self.copy, state, &service);
+            if role == Some(Role::Stopped) || !self.model.options.fencing_enabled {
+                obsolete.push(element);
+            } else if role.is_some() {
+                self.end_monitors(state, &service);
+                // A service that is no longer configured needs only its stop.
+                if let Ok(probe) = self.unplanned(&Step::Probe { service, on: on.clone() }, node, state) {
+                    self.memory.agenda.add_unplanned(probe);
+                }
+            }
+        }
+        obsolete.into_iter().for_each(|history| self.copy.forget_history(state, history));
+    }
+
+    fn end_monitors(&mut self, state: XmlNode, service: &str) {
+        let monitors = History::of(&mut self.copy, state, service).map(History::recurring);
+        monitors.into_iter().flatten().for_each(|entry| self.copy.cib.remove(entry));
     }
 
     /// The services in a resource. Of the copies in a clone it takes one: that on `node`, or else one that runs
@@ -173,7 +212,9 @@ impl Status<'_> {
             }
             Condition::CleanedUp => return self.copy.forget_failures(state, &name),
             Condition::PromotionScore(value) => {
-                let (score, value) = (format!("master-{name}"), value.to_string());
+                // The planner adds preferences to a score, and they could outweigh a finite one.
+                let value = if value < 0 { "-INFINITY".to_owned() } else { value.to_string() };
+                let score = format!("master-{name}");
                 let changed = self.copy.transient(state, &score).as_ref() != Some(&value);
                 if changed {
                     self.copy.add_transient(state, &score, &value, &mut report::Report::new());
@@ -224,6 +265,23 @@ impl Status<'_> {
         action
     }
 
+    /// Remembers the parameters that a service may still run with after this result, and returns their digest. A probe
+    /// cannot tell them, and the result replaces the entry of the start.
+    fn keep_digest(&mut self, state: XmlNode, action: &Action, report: &Report) -> Option<String> {
+        let service = &action.primitive.as_ref().filter(|_| action.interval_ms() == 0)?.id;
+        let key = (action.receiver()?.to_owned(), service.clone());
+        let (kept, history) = (self.memory.digests.remove(&key), History::of(&mut self.copy, state, service));
+        let digest = |operations: &[&str]| history?.digest(operations);
+        let digest = digest(&["start", "migrate_from", "monitor"]).or(kept).or_else(|| digest(&["promote"]))?;
+        match action.element.operation.as_str() {
+            "start" | "migrate_from" => return None,
+            "stop" if report.rc == SUCCESS => return None,
+            "monitor" if report.rc == Role::Stopped.exit_code() => return None,
+            _ => self.memory.digests.insert(key, digest.clone()),
+        };
+        Some(digest)
+    }
+
     /// Records a result, and counts it if it is a failure.
     pub(super) fn record(&mut self, state: XmlNode, action: &Action, report: Report) {
         let Some(service) = action.primitive.as_ref().map(|it| it.id.as_str()) else { return };
@@ -235,11 +293,19 @@ impl Status<'_> {
             let interval_ms = u32::try_from(interval_ms).unwrap_or(u32::MAX);
             self.copy.add_failure(state, service, operation, interval_ms, ERROR, is_fatal, &mut report::Report::new());
         }
+        if has_failed && operation == "stop" {
+            // After a cleanup, their results would stand in for a probe.
+            self.end_monitors(state, service);
+        }
         self.memory.results = self.memory.results.saturating_add(1);
-        history::record(&mut self.copy, state, action, report, self.memory.results);
+        let mut action = action.clone();
+        if let Some(digest) = self.keep_digest(state, &action, &report).filter(|_| operation == "monitor") {
+            set(&mut action, DIGEST, &digest);
+        }
+        history::record(&mut self.copy, state, &action, report, self.memory.results);
         let r = self.copies.get(service).map(|all| all[0]).or_else(|| self.model.resource(service));
         if self.origin.is_described() && r.is_some_and(|r| is_promotable(&self.model, r)) {
-            self.memory.replicas.observe(&mut self.copy, service);
+            self.memory.replicas.observe(&mut self.copy, service, &self.memory.agenda);
         }
     }
 }

@@ -12,32 +12,36 @@ impl Sets<'_> {
     pub(super) fn only_on(&mut self, resource: &str, attribute: &str, value: &str) -> Result<(), ClusterError> {
         let element = self.names.resource(resource)?;
         let subject = clone_around(self.cib, element).and_then(|it| self.cib.id(it)).unwrap_or(resource).to_owned();
-        let wanted = format!("{subject}-only-on-{attribute}");
+        let expression = self.ban_by(&subject, &format!("{subject}-only-on-{attribute}"), attribute, "ne")?;
+        self.cib.set_attr(expression, "value", value);
+        Ok(())
+    }
+
+    /// Finds or adds the expression that bans a resource from the nodes whose attribute passes this test.
+    fn ban_by(&mut self, subject: &str, wanted: &str, attribute: &str, test: &str) -> Result<XmlNode, ClusterError> {
         let expression = |sets: &Self, n| {
             let found = sets.cib.path(n, &["rule", "expression"]);
             found.filter(|&it| {
-                sets.cib.attr(n, "rsc") == Some(&subject) && sets.cib.attr(it, "attribute") == Some(attribute)
+                sets.cib.attr(n, "rsc") == Some(subject) && sets.cib.attr(it, "attribute") == Some(attribute)
             })
         };
-        let expression = match self.earlier(&wanted).into_iter().find_map(|n| expression(self, n)) {
+        Ok(match self.earlier(wanted).into_iter().find_map(|n| expression(self, n)) {
             Some(expression) => expression,
             None => {
-                let location = self.constraint("rsc_location", &wanted, attribute, &[("rsc", &subject)])?;
+                let location = self.constraint("rsc_location", wanted, attribute, &[("rsc", subject)])?;
                 let rule = self.cib.append_with(location, "rule", &[("score", "-INFINITY")]);
                 let expression =
-                    self.cib.append_with(rule, "expression", &[("attribute", attribute), ("operation", "ne")]);
+                    self.cib.append_with(rule, "expression", &[("attribute", attribute), ("operation", test)]);
                 let id = self.cib.id(location).unwrap_or_default().to_owned();
                 self.identify(rule, &format!("{id}-rule"));
                 self.identify(expression, &format!("{id}-rule-expression"));
                 expression
             }
-        };
-        self.cib.set_attr(expression, "value", value);
-        Ok(())
+        })
     }
 
     /// Keeps a resource from the nodes whose attribute has the same value as that of the node of `other`. If the two
-    /// are the same, it only checks the name.
+    /// are the same, it bans the resource from the nodes without the attribute, which could be in any zone.
     pub(super) fn spread(&mut self, resource: &str, other: &str, attribute: &str) -> Result<(), ClusterError> {
         let element = self.names.resource(resource)?;
         let is_single = clone_around(self.cib, element).is_none() && self.cib.name(element) != "bundle";
@@ -47,7 +51,9 @@ impl Sets<'_> {
             let mut earlier = self.earlier(&format!("{resource}-apart-from-{other}-by-{attribute}")).into_iter();
             earlier.any(|n| pair.iter().all(|&(name, value)| self.cib.attr(n, name) == Some(value)))
         };
-        if resource != other && !has(resource, other) && !has(other, resource) {
+        if resource == other {
+            self.ban_by(resource, &format!("{resource}-only-with-{attribute}"), attribute, "not_defined")?;
+        } else if !has(resource, other) && !has(other, resource) {
             let values =
                 [("score", "-INFINITY"), ("rsc", resource), ("with-rsc", other), ("node-attribute", attribute)];
             self.constraint(

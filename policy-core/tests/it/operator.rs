@@ -3,37 +3,34 @@
 use policy_core::{
     Cause, Cluster, ClusterError, Misconfiguration, NodeState, Notice, Plan, Problem, Role, Step, StepResult,
 };
-use proptest::collection::vec;
-use proptest::prelude::*;
 use std::assert_matches;
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-const NOW: i64 = 1_800_000_000;
-const AGENT: &str = "ocf:demo:Job";
+pub(crate) const NOW: i64 = 1_800_000_000;
+pub(crate) const AGENT: &str = "ocf:demo:Job";
 
-fn with(services: &[&str]) -> Cluster {
+pub(crate) fn with(services: &[&str]) -> Cluster {
     let nodes = Cluster::new().online("m1").online("m2").online("m3");
     services.iter().fold(nodes, |cluster, &name| cluster.service(name, AGENT))
 }
 
-fn database() -> Cluster {
+pub(crate) fn database() -> Cluster {
     with(&["db"]).promotable("dbs", "db").copies("dbs", 2).default_stickiness(100)
 }
 
-fn plan(cluster: &Cluster) -> Plan {
+pub(crate) fn plan(cluster: &Cluster) -> Plan {
     cluster.plan(NOW).unwrap()
 }
 
-fn restored(cluster: &Cluster) -> Cluster {
+pub(crate) fn restored(cluster: &Cluster) -> Cluster {
     serde_json::from_str(&serde_json::to_string(cluster).unwrap()).unwrap()
 }
 
-fn ready(cluster: &Cluster) -> Vec<String> {
+pub(crate) fn ready(cluster: &Cluster) -> Vec<String> {
     plan(cluster).ready().map(Step::to_string).collect()
 }
 
-fn start(service: &str, on: &str) -> Step {
+pub(crate) fn start(service: &str, on: &str) -> Step {
     Step::Start { service: service.into(), on: on.into() }
 }
 
@@ -53,11 +50,11 @@ fn run_with(cluster: &mut Cluster, restate: impl Fn(Cluster) -> Cluster, pause: 
     panic!("the steps do not end: {done:?}");
 }
 
-fn run(cluster: &mut Cluster) -> Vec<String> {
+pub(crate) fn run(cluster: &mut Cluster) -> Vec<String> {
     run_with(cluster, |cluster| cluster, "")
 }
 
-fn settled(mut cluster: Cluster) -> Cluster {
+pub(crate) fn settled(mut cluster: Cluster) -> Cluster {
     run(&mut cluster);
     cluster
 }
@@ -167,6 +164,7 @@ fn failures_expire() {
     let one = || Cluster::new().online("m1").service("vm", AGENT).meta("vm", "failure-timeout", "60s");
     let declared = || one().failed_to_start("vm", "m1").stopped("vm", "m1");
     let mut reported = one();
+    reported.begun(&start("vm", "m1"), NOW);
     reported.ended(&start("vm", "m1"), StepResult::Failed, NOW);
     for cluster in [declared(), restored(&declared()), settled(reported)] {
         let first = plan(&cluster);
@@ -259,6 +257,10 @@ fn zones_separate_and_confine_services() {
     let zones = |it: Cluster| it.attribute("m1", "zone", "a").attribute("m2", "zone", "a").attribute("m3", "zone", "b");
     let spread = plan(&zones(with(&["x", "y", "z"]).spread(["x", "y", "z"], "zone")));
     assert_eq!(["x", "y", "z"].map(|it| spread.place(it)), [Some("m1"), Some("m3"), None]);
+    let mut unlabelled = settled(zones(with(&["x", "y"])).spread(["x", "y"], "zone")).online("m4").standby("m3");
+    assert_eq!(run(&mut unlabelled), ["stop y on m3"]);
+    assert_eq!(plan(&unlabelled.attribute("m4", "zone", "c")).place("y"), Some("m4"));
+    assert_matches!(with(&["x"]).spread(["x"], "zone").plan(NOW), Err(ClusterError::UnknownAttribute { .. }));
     let confined = zones(with(&["x"])).online("m4").cloned("all", "x").only_on("x", "zone", "b");
     assert_eq!(plan(&confined).places("x"), ["m3"]);
     assert_eq!(plan(&confined.only_on("x", "zone", "a")).places("x"), ["m1", "m2"]);
@@ -322,13 +324,14 @@ fn an_expired_failure_to_stop_is_no_proof_of_a_stop() {
         for step in cluster.plan(now).unwrap().ready() {
             assert!(!matches!(step, Step::Start { .. }), "{step}");
             let looks = matches!(step, Step::Probe { .. } | Step::Stop { .. });
+            cluster.begun(step, now);
             cluster.ended(step, if looks { StepResult::Failed } else { StepResult::Ok }, now);
         }
     }
 }
 
 #[test]
-fn a_cluster_that_release_0_6_0_has_saved_gets_default_scores() {
+fn a_cluster_that_release_0_6_0_has_saved_gets_default_scores_and_waits_for_fencing() {
     let saved = r#"<cib validate-with="pacemaker-4.0" admin_epoch="0" epoch="1" num_updates="0" have-quorum="1">
         <configuration><crm_config><cluster_property_set id="o"><nvpair id="f" name="fencing-enabled" value="false"/>
         </cluster_property_set></crm_config><nodes><node id="m1" uname="m1"/></nodes><resources/><constraints/>
@@ -336,83 +339,11 @@ fn a_cluster_that_release_0_6_0_has_saved_gets_default_scores() {
         expected="member" crm-debug-origin="declared"/></status></cib>"#;
     let cluster = Cluster::from_cib(saved.parse().unwrap()).unwrap().service("db", AGENT).promotable("dbs", "db");
     assert_eq!(plan(&cluster).promoted("db"), ["m1"]);
-}
 
-/// The nodes on which `job` may be active, and those on which `db` may be promoted.
-#[derive(Debug, Default)]
-struct Holders([BTreeSet<String>; 2]);
-
-impl Holders {
-    fn begin(&mut self, step: &Step) {
-        let holders = match step {
-            Step::Start { service, .. } if service == "job" => &mut self.0[0],
-            Step::Promote { .. } => &mut self.0[1],
-            _ => return,
-        };
-        holders.extend(step.node().map(str::to_owned));
-        assert_eq!(holders.len(), 1, "{step}");
-    }
-
-    fn succeed(&mut self, step: &Step) {
-        let node = step.node().unwrap();
-        match step {
-            Step::Stop { service, .. } | Step::Demote { service, .. } => {
-                _ = self.0[usize::from(service == "db")].remove(node)
-            }
-            Step::Fence { .. } => self.switch_off(node),
-            _ => {}
-        }
-    }
-
-    fn switch_off(&mut self, node: &str) {
-        self.0.iter_mut().for_each(|holders| _ = holders.remove(node));
-    }
-}
-
-proptest! {
-    #![proptest_config(testkit::seeded_cases!(16))]
-
-    #[test]
-    #[ignore = "slow"]
-    fn nothing_runs_twice_whatever_happens_between_steps(device: bool, events in vec((0..30u8, 0..60usize), 80)) {
-        let mut cluster = database().service("job", AGENT).order_after_promotion("db", "job");
-        cluster = cluster.meta("dbs", "notify", true);
-        cluster = cluster.option("start-failure-is-fatal", false).meta("job", "failure-timeout", "20s");
-        cluster = if device { cluster.fence_device("power", "fence_demo") } else { cluster };
-        let mut holders = Holders::default();
-        for (now, (kind, pick)) in (NOW..).zip(events) {
-            let plan = cluster.plan(now).unwrap();
-            for step in plan.ready().skip(usize::from(pick.is_multiple_of(7))) {
-                holders.begin(step);
-                cluster.begun(step, now);
-            }
-            let (nodes, mut steps) = (cluster.nodes().unwrap(), Vec::from_iter(plan.under_way().cloned()));
-            let lost = || nodes.iter().filter(|it| it.state == NodeState::Lost);
-            let is_lost = |name: Option<&str>| lost().any(|it| Some(&*it.name) == name);
-            steps.retain(|step| matches!(step, Step::Fence { .. }) || !is_lost(step.node()));
-            let node = &nodes[pick % 3];
-            cluster = match (kind, node.state) {
-                (0, _) => cluster.lost(&node.name),
-                (1, _) => cluster.standby(&node.name),
-                (2..=5, NodeState::Lost) => {
-                    holders.switch_off(&node.name);
-                    cluster.fenced(&node.name)
-                }
-                (2..=5, _) => cluster.online(&node.name),
-                (6, _) => cluster.param("job", "version", pick),
-                (7, _) => cluster.prefers("job", &node.name, 200 + now as i32 % 1000),
-                (8, _) => cluster.prefers_promoted("db", &node.name, 200 + now as i32 % 1000),
-                (9, _) => restored(&cluster),
-                _ => {
-                    let fails = kind <= 11;
-                    let monitors = plan.monitors().filter(|_| kind == 10).cloned();
-                    for step in steps.into_iter().chain(monitors).skip(pick % 2).take(if fails { 1 } else { 9 }) {
-                        (!fails).then(|| holders.succeed(&step));
-                        cluster.ended(&step, if fails { StepResult::Failed } else { StepResult::Ok }, now);
-                    }
-                    cluster
-                }
-            };
-        }
-    }
+    let moves = |saved: &str| {
+        let cluster = Cluster::from_cib(saved.parse().unwrap()).unwrap().online("m2").service("web", AGENT);
+        ready(&settled(cluster.prefers("web", "m1", 1)).lost("m1"))
+    };
+    assert_eq!(moves(saved), [""; 0]);
+    assert_eq!(moves(&saved.replace("fencing-enabled", "stonith-enabled")), ["start web on m2"]);
 }

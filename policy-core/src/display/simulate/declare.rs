@@ -25,6 +25,12 @@ impl Copy<'_> {
         self.set_state(state, target, origin);
     }
 
+    /// Removes one history from a node's state.
+    pub(crate) fn forget_history(&mut self, state: Element, history: Element) {
+        self.cib.remove(history);
+        self.histories.remove(&state);
+    }
+
     /// Does what a real cluster does for these actions, and `crm_simulate` leaves out. Otherwise the next plan would
     /// have them again.
     pub(crate) fn tidy_up<'g>(&mut self, m: &Model, actions: impl Iterator<Item = &'g Action>) {
