@@ -155,10 +155,15 @@ impl<'a> History<'a> {
 
     /// The digest of the parameters with which one of these operations has left or found the service active.
     pub(super) fn digest(self, operations: &[&str]) -> Option<String> {
-        let entry = self.entries().filter(|it| !it.is_recurring()).max_by_key(|it| (it.call() < 0, it.call()))?;
+        let entry = self.latest_once()?;
         let is_active = [SUCCESS, PROMOTED].map(i64::from).contains(&entry.number("rc-code"));
         let digest = self.0.attr(entry.1, DIGEST)?;
         (is_active && operations.contains(&entry.text("operation"))).then(|| digest.to_owned())
+    }
+
+    /// The newest result of an operation that does not recur.
+    fn latest_once(self) -> Option<Entry<'a>> {
+        self.entries().filter(|it| !it.is_recurring()).max_by_key(|it| (it.call() < 0, it.call()))
     }
 
     /// The entries of the recurring operations, without their failures.
@@ -212,6 +217,10 @@ pub(super) fn record(copy: &mut Copy<'_>, state: XmlNode, action: &Action, repor
     let Some(history) = copy.history(state, &[&primitive.id], &primitive.id, agent, &mut report::Report::new()) else {
         return;
     };
+    // Only a start applies new parameters. After these operations, a restart for them is still due.
+    let keeps_parameters = matches!(action.element.operation.as_str(), "promote" | "demote" | "migrate_to");
+    let before = History(copy.cib, history).latest_once().filter(|_| keeps_parameters);
+    let before = before.and_then(|entry| copy.cib.attr(entry.1, DIGEST)).map(str::to_owned);
     let uuid = COORDINATOR.to_owned();
     let key = TransitionKey { action: 1, transition: number.into(), target_rc: action.target_rc(), uuid };
     let operation = Arc::new(Operation::of_action(action, primitive, key.to_string(), FEATURE_SET.to_string()));
@@ -219,7 +228,9 @@ pub(super) fn record(copy: &mut Copy<'_>, state: XmlNode, action: &Action, repor
     let record = Record { operation, call_id: copy.next_call(history), report, agent: None };
     record.write(copy.cib, history, node, ORIGIN);
     for id in record.entries() {
-        if let Some((entry, digest)) = copy.cib.find_id(history, &id).zip(action.attribute(DIGEST)) {
+        if let Some((entry, digest)) =
+            copy.cib.find_id(history, &id).zip(before.as_deref().or(action.attribute(DIGEST)))
+        {
             copy.cib.set_attr(entry, DIGEST, digest);
         }
     }

@@ -60,6 +60,16 @@ pub(crate) fn settled(mut cluster: Cluster) -> Cluster {
 }
 
 #[test]
+fn a_changed_parameter_reaches_the_primary_although_its_restart_is_interrupted() {
+    let mut cluster = settled(database().param("db", "port", 1));
+    let primary = plan(&cluster).promoted("db")[0].to_owned();
+    cluster = cluster.param("db", "port", 2);
+    let stop = format!("stop db on {primary}");
+    assert!(run_with(&mut cluster, |cluster| cluster, &stop).contains(&format!("demote db on {primary}")));
+    assert!(run(&mut cluster.attribute("m3", "rack", "b")).contains(&stop));
+}
+
+#[test]
 fn a_step_is_ready_once_and_only_after_its_inputs() {
     let mut cluster = with(&["db", "web"]).order("db", "web").colocate("web", "db");
     run_with(&mut cluster, |cluster| cluster, "start db on m1");
