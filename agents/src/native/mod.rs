@@ -159,8 +159,8 @@ pub trait Agent: Send {
     ///
     /// A cluster node asks after each action, also after each monitor, and withdraws the score after a stop.
     ///
-    /// Without this method, the node gives small scores: the primary stays, and a running replica comes next. A copy
-    /// that has not run beside the last primary gets none.
+    /// Without this method, the primary stays, and a running replica comes next. A copy that has not run beside the
+    /// last primary is not promoted.
     fn promotion_score(&self) -> Option<i32> {
         Some(NO_OWN_SCORE)
     }

@@ -82,7 +82,8 @@ impl Activity {
         for (state, node) in states.filter_map(|state| Some((state, cib.attr(state, "uname")?))) {
             if is_present(cib, state) {
                 present.push(node);
-            } else if cib.attr(state, "expected") == Some("down") || !cx.is_fencing_enabled() {
+            } else if !cx.is_fencing_enabled() {
+                // Otherwise the history of an absent node counts until a fencing erases it.
                 continue;
             }
             let instances = entry(&mut self.instances, node);

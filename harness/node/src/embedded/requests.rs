@@ -165,7 +165,7 @@ impl Requests {
                         Ok(())
                     };
                     let barrier = write(now, node, Purpose::Barrier, confirm);
-                    // If it is refused at once, so is a change. Other requests, such as fencing, need no quorum.
+                    // If it is refused at once, so is a change. Other requests, such as a cleanup, need no quorum.
                     if !barrier.pending.is_empty() {
                         return self.writing.push(barrier);
                     }

@@ -12,7 +12,7 @@ use twox_hash::XxHash3_128;
 const FORMAT: u8 = 1;
 /// The key of the configuration.
 const CIB: &str = "cib";
-/// The key of the ring sequence, the expected votes, the message format, the inventory, the promises and the members.
+/// The key of all that is no CIB, such as the ring sequence, the inventory and the members.
 pub(super) const RING: &str = "ring";
 
 type Files = BTreeMap<String, String>;

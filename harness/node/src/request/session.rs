@@ -164,6 +164,15 @@ impl<'a> Session<'a> {
     /// Fences a node. With `manual`, an administrator has confirmed that it is down, and no device runs.
     fn fence(&mut self, number: u64, target: &str, action: &str, manual: bool) -> Result<(), RequestError> {
         self.permissions.permit_fencing(Some(target))?;
+        // An administrator's tool may fence without quorum, and whatever a device knows. A program may not.
+        if self.takes_results && !manual {
+            if !self.cx.may_act() {
+                return Err(RequestError::NoQuorum);
+            }
+            if !self.remote_node(target) {
+                node_id(&self.cx, target)?;
+            }
+        }
         let token = if number == 0 { String::new() } else { format!("{TOKEN}{number}") };
         let request = fencer::Request::new("stonith_admin", target, action, 60);
         if !manual {

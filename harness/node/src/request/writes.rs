@@ -25,6 +25,8 @@ pub(crate) enum Writer {
     /// The node restores an overwritten status, after this number of changes of the CIB.
     Restoration(u64),
     Client(u64),
+    /// The list of the promotable copies that have data. It must be as durable as a client's change.
+    Copies(u64),
     /// Answered by [`Output::Reply`](crate::Output::Reply).
     Tool {
         number: u64,
@@ -35,12 +37,12 @@ pub(crate) enum Writer {
 
 impl Writer {
     fn is_client(self) -> bool {
-        matches!(self, Writer::Client(_) | Writer::Tool { .. })
+        matches!(self, Writer::Client(_) | Writer::Copies(_) | Writer::Tool { .. })
     }
 
     /// Whether its answer waits until the change is on disk.
     pub(crate) fn needs_disk(self) -> bool {
-        matches!(self, Writer::Client(_) | Writer::Tool { durable: true, .. })
+        matches!(self, Writer::Client(_) | Writer::Copies(_) | Writer::Tool { durable: true, .. })
     }
 }
 
@@ -74,6 +76,11 @@ pub(crate) enum Output {
     /// The same for the attribute manager.
     AttributesWritten {
         call: u64,
+        ok: bool,
+    },
+    /// The same for a list of copies.
+    CopiesWritten {
+        number: u64,
         ok: bool,
     },
     /// The answer to a tool.
@@ -112,6 +119,9 @@ impl Requests {
         let Some(request) = CibWrite::to_request(writes) else { return self.written(cx, writer, true) };
         match writer {
             Writer::Client(_) => self.submit_for_client(cx, writer, request.from(&cx.config.name, "crm"), None),
+            Writer::Copies(_) => {
+                self.submit_for_client(cx, writer, request.from(&cx.config.name, "crm"), Some(Need::Members))
+            }
             _ => self.submit(cx, writer, request),
         }
     }
@@ -203,6 +213,7 @@ impl Requests {
         match writer {
             Writer::Controller(call) => self.outbox.push(Output::ControllerWritten { call, ok }),
             Writer::Attributes(call) => self.outbox.push(Output::AttributesWritten { call, ok }),
+            Writer::Copies(number) => self.outbox.push(Output::CopiesWritten { number, ok }),
             // Without a change in between, another attempt would end as this one did.
             Writer::Restoration(changes) if changes != cx.cib_changes => self.restore_status(cx),
             Writer::Restoration(_) | Writer::Nobody | Writer::Client(0) => {}

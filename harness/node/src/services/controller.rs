@@ -105,7 +105,7 @@ impl Services {
                 self.emit(Event::Acknowledged { number: ticket, ok: in_time });
             }
             attributes::Output::Changed { name, node, old, new } => {
-                self.scores.note_attribute(&name, new.as_deref());
+                self.scores.note_attribute(&name, node == self.config.name, old.as_deref(), new.as_deref());
                 self.emit(Event::Attribute { name, node, old, new })
             }
         }

@@ -5,6 +5,7 @@ use crate::inventory::Observation;
 use crate::remote::ToRemote;
 use crate::{Output, translate};
 use agents::executor;
+use agents::standard::Exit;
 use harness_ownership::Outcome;
 use policy_core::coordinator::controller;
 use std::time::Duration;
@@ -26,11 +27,12 @@ impl Services {
     pub(super) fn on_executor(&mut self, now: Duration, output: executor::Output) {
         match output {
             executor::Output::Spawn(call) => {
-                // Record the resource before its agent runs, so that a crash in between errs towards "active".
-                self.machines.record_call(&call);
-                self.output(Output::Run(call));
+                if let Some(call) = self.scores.admit(call) {
+                    self.spawn(call);
+                }
             }
             executor::Output::Device(call) => self.fencer.handle_device_call(now, call),
+            executor::Output::Kill { run, .. } if self.scores.cancel(run) => self.take_exit(now, run, Exit::killed()),
             executor::Output::Kill { run, scope } => self.output(Output::Kill { run, scope }),
             executor::Output::Finished(report) => self.finished(now, &report),
             executor::Output::WillNotDie { key, .. } => self.warn(format!("{key} will not die")),

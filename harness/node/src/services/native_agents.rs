@@ -1,8 +1,11 @@
 //! What a node does for its agents in Rust.
 
+use crate::promotion::Output;
 use crate::request::Writer;
+use crate::storage::STORAGE_NAME_FILE;
 use crate::{Asker, Request, Services};
 use agents::native::{Fitness, Registry};
+use agents::standard::{Call, Exit};
 use std::time::Duration;
 
 impl Services {
@@ -28,39 +31,51 @@ impl Services {
     }
 
     fn take_fitness(&mut self, now: Duration, resource: &str, fitness: Fitness) {
-        let request = self.scores.handle_fitness(&context!(self, now), resource, fitness);
-        // A plan that knows of a primary, but not yet of its score, would demote it. That follows a probe.
-        if let Request::Attribute { name, value: Some(value), .. } = &request
-            && !self.has_attribute(name)
-            && fitness != Fitness::Started
-            && self.cib_is_synchronized()
-        {
-            self.write_cib(now, Writer::Nobody, &[self.attributes.early_write(name, value)]);
-        }
-        self.set_score(now, request);
-        if fitness == Fitness::Started && self.scores.is_ruled_out(&self.context(now), resource) {
-            let node = self.name();
-            self.warn(format!("{resource} is not promoted on {node}: it has not run beside the last primary"));
+        for output in self.scores.handle_fitness(&context!(self, now), resource, fitness) {
+            // A plan that knows of a primary, but not yet of its score, would demote it. That follows a probe.
+            if let Output::Attribute(Request::Attribute { name, value: Some(value), .. }) = &output
+                && self.own_attribute(name).is_none_or(|old| old != value && fitness == Fitness::Promoted)
+                && fitness != Fitness::Started
+                && self.cib_is_synchronized()
+            {
+                self.write_cib(now, Writer::Nobody, &[self.attributes.early_write(name, value)]);
+            }
+            self.on_scores(now, output);
         }
     }
 
-    /// Whether this node has a transient attribute.
-    fn has_attribute(&self, name: &str) -> bool {
+    /// A transient attribute of this node.
+    fn own_attribute(&self, name: &str) -> Option<&str> {
         let own = self.attributes().get(name).and_then(|attribute| attribute.values.get(&self.name().to_lowercase()));
-        own.is_some_and(|it| it.value.is_some())
+        own?.value.as_deref()
     }
 
-    /// Returns whether any score was set.
+    /// Returns whether anything was due.
     pub(super) fn review_scores(&mut self, now: Duration) -> bool {
-        let requests = self.scores.review(&context!(self, now));
-        let has_any = !requests.is_empty();
-        requests.into_iter().for_each(|request| self.set_score(now, request));
+        let outputs = self.scores.review(&context!(self, now));
+        let has_any = !outputs.is_empty();
+        outputs.into_iter().for_each(|output| self.on_scores(now, output));
         has_any
     }
 
-    fn set_score(&mut self, now: Duration, request: Request) {
-        if let Err(error) = self.take_request(now, Asker::default(), request) {
-            self.warn(format!("a promotion score is not set: {error}"));
+    fn on_scores(&mut self, now: Duration, output: Output) {
+        match output {
+            Output::Attribute(request) => {
+                if let Err(error) = self.take_request(now, Asker::default(), request) {
+                    self.warn(format!("a promotion score is not set: {error}"));
+                }
+            }
+            Output::Write(number, write) => self.write_cib(now, Writer::Copies(number), &[write]),
+            Output::Store(name) => self.store_file(STORAGE_NAME_FILE, &name),
+            Output::Promote(call) => self.spawn(call),
+            Output::Refuse(run, reason) => self.take_exit(now, run, Exit::reason(1, reason)),
+            Output::Warn(text) => self.warn(text),
         }
+    }
+
+    pub(super) fn spawn(&mut self, call: Call) {
+        // Record the resource before its agent runs, so that a crash in between errs towards "active".
+        self.machines.record_call(&call);
+        self.output(crate::Output::Run(call));
     }
 }

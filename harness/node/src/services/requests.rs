@@ -36,6 +36,7 @@ impl Services {
             Output::Send(to, message) => self.send_to_controller(to, message),
             Output::ControllerWritten { call, ok } => self.controller.handle_written(now, call, ok),
             Output::AttributesWritten { call, ok } => self.attributes.handle_written(now, call, ok),
+            Output::CopiesWritten { number, ok } => self.scores.handle_written(number, ok),
             Output::Reply(number, reply) => self.output(crate::Output::Reply { number, reply }),
         }
     }

@@ -73,7 +73,8 @@ impl Services {
             cib_changes: 0,
             last_patch: None,
             ending: None,
-            scores: Default::default(),
+            // With a damaged name, the copies of this node count as new.
+            scores: crate::promotion::Scores::new(stored.file(storage::STORAGE_NAME_FILE).unwrap_or_default()),
             shutdown: Default::default(),
             forced_stop: Default::default(),
             wake: None,

@@ -25,6 +25,8 @@ pub(crate) const PROMISES_FILE: &str = "ringid.watchdogs";
 pub(crate) const INVENTORY_FILE: &str = "ringid.inventory";
 /// The members of an embedded node's cluster, once they have changed.
 pub(crate) const MEMBERS_FILE: &str = "ringid.members";
+/// The name under which the lists of promotable copies know this storage.
+pub(crate) const STORAGE_NAME_FILE: &str = "ringid.storage";
 
 /// The files found on disk when a node starts.
 #[derive(Clone, Debug, Default)]
@@ -52,7 +54,7 @@ impl Stored {
                 stored.tracked_votes = stored.number(name, &content).unwrap_or(0);
             } else if name == FORMAT_FILE {
                 stored.format = stored.number(name, &content);
-            } else if [PROMISES_FILE, INVENTORY_FILE, MEMBERS_FILE].contains(&name) {
+            } else if [PROMISES_FILE, INVENTORY_FILE, MEMBERS_FILE, STORAGE_NAME_FILE].contains(&name) {
                 stored.json.insert(name.to_owned(), content);
             } else if !holds_number(name) {
                 stored.files.push(CibFile { name: name.to_owned(), content, changed });

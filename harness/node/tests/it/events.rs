@@ -91,7 +91,7 @@ fn a_fencing_is_stored_only_if_it_has_succeeded() {
         cluster.ask(0, |node, now| node.submit(now, Request::Fence { number: 0, target: target.into(), action }))
     };
     assert_eq!(fence(&mut cluster, "n2", "of".into()), Outcome::Refused(RequestError::FenceAction("of".into())));
-    std::assert_matches!(fence(&mut cluster, "m2", FenceAction::Off), Outcome::Refused(RequestError::FencingFailed(_)));
+    assert_eq!(fence(&mut cluster, "n4", FenceAction::Off), Outcome::Refused(RequestError::Node("n4".into())));
     cluster.world.lock().unwrap().fencing_panics = true;
     let outcome = cluster.ask(0, |node, now| node.submit(now, Request::Crm("node fence n2".into())));
     std::assert_matches!(outcome, Outcome::Refused(RequestError::FencingFailed(_)));
@@ -99,4 +99,32 @@ fn a_fencing_is_stored_only_if_it_has_succeeded() {
     cluster.world.lock().unwrap().fencing_panics = false;
     assert_eq!(fence(&mut cluster, "n2", FenceAction::Off), Outcome::Stored);
     assert_eq!(cluster.world.lock().unwrap().fenced, 1);
+}
+
+#[test]
+fn a_node_without_quorum_fences_nobody() {
+    let mut cluster = Cluster::new(1);
+    assert_eq!(cluster.ask(0, |node, now| node.change(now, |it| it.remove("job"))), Outcome::Stored);
+    cluster.pass(6000);
+    // So n0 survives its own fencing.
+    cluster.world.lock().unwrap().fencing_lies = true;
+    cluster.net.partition(|at| at == 0);
+    cluster.pass(8000);
+    let fence = Request::Fence { number: 0, target: "n1".into(), action: FenceAction::Off };
+    for request in [fence, Request::Crm("node fence n1".into())] {
+        assert_eq!(cluster.ask(0, |node, now| node.submit(now, request)), Outcome::Refused(RequestError::NoQuorum));
+    }
+}
+
+#[test]
+fn a_service_on_a_node_that_is_lost_during_its_shutdown_runs_until_the_fencing() {
+    let mut cluster = Cluster::new(1);
+    let at = *cluster.world.lock().unwrap().running.first().unwrap();
+    let other = (at + 1) % NODES;
+    cluster.call(at, |node, now| node.shutdown(now));
+    cluster.pass(500);
+    cluster.net.partition(|it| it == at);
+    let is_listed = |it: &Cluster| it.node(other).running("job").iter().any(|place| place.node == format!("n{at}"));
+    cluster.pass_until(20_000, |it| !is_listed(it));
+    assert!(!is_listed(&cluster) && !cluster.world.lock().unwrap().running.contains(&at));
 }

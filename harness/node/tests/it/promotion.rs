@@ -1,6 +1,6 @@
 //! Which copy is promoted if its agent has no score.
 
-use crate::cluster::{Cluster, NODES};
+use crate::cluster::{Cluster, NEVER, NODES};
 use agents::ExitStatus;
 use harness_node::Outcome;
 use std::time::Duration;
@@ -98,5 +98,102 @@ fn a_preference_moves_the_primary_and_a_removal_leaves_no_score() {
     change(&mut cluster, move |it| it.prefers_promoted("db", format!("n{replica}"), 10));
     assert_eq!(primaries(&cluster), [replica]);
     change(&mut cluster, |it| it.remove("dbs").remove("db"));
-    assert!(!cluster.node(0).cib().write().contains("master-"), "{}", cluster.node(0).cib().write());
+    let cib = cluster.node(0).cib().write();
+    assert!(["master-", "copy-db", "copies-of-"].iter().all(|it| !cib.contains(it)), "{cib}");
+}
+
+/// A primary on n1. The other nodes are in standby.
+fn with_one_copy() -> Cluster {
+    let mut cluster = Cluster::new(1);
+    change(&mut cluster, |it| it.remove("job").standby("n0").standby("n2"));
+    change(&mut cluster, |it| {
+        it.service("db", "ocf:demo:Database").promotable("dbs", "db").monitor_promoted("db", Duration::from_secs(20))
+    });
+    assert_eq!(promotions(&cluster), [1]);
+    cluster
+}
+
+fn switch_off(cluster: &mut Cluster, at: usize) {
+    cluster.crash(at);
+    cluster.hosts[at].boots_at = NEVER;
+}
+
+#[test]
+fn plain_preferences_do_not_move_the_primary() {
+    let mut cluster = with_one_copy();
+    change(&mut cluster, |it| {
+        let it = it.service("web", "ocf:demo:Copy").colocate_with_promoted("web", "db");
+        it.prefers("db", "n0", 50).prefers("web", "n2", 5000).online("n0").online("n2")
+    });
+    cluster.pass(25_000);
+    assert_eq!((cluster.node(0).running("db").len(), promotions(&cluster)), (3, vec![1]));
+}
+
+#[test]
+fn a_preferred_copy_is_promoted_only_after_a_check_of_the_primary() {
+    let mut cluster = with_one_copy();
+    change(&mut cluster, |it| it.prefers_promoted("db", "n0", 100).online("n0"));
+    assert_eq!((cluster.node(0).running("db").len(), promotions(&cluster)), (2, vec![1]));
+    cluster.pass(20_000);
+    assert_eq!(promotions(&cluster), [1, 0]);
+}
+
+#[test]
+fn a_copy_that_starts_beside_a_dead_primary_is_not_promoted() {
+    let mut cluster = with_one_copy();
+    cluster.world.lock().unwrap().databases.remove(&1);
+    change(&mut cluster, |it| it.online("n0"));
+    cluster.pass(25_000);
+    assert_eq!((promotions(&cluster), primaries(&cluster)), (vec![1, 1], vec![1]));
+}
+
+#[test]
+fn the_removal_of_the_last_primary_promotes_no_new_copy() {
+    let mut cluster = with_one_copy();
+    cluster.call(1, |node, now| node.shutdown(now));
+    cluster.pass_until(20_000, |it| it.hosts[1].node.is_none());
+    switch_off(&mut cluster, 1);
+    cluster.pass(5000);
+    assert_eq!(cluster.ask(0, |node, now| node.remove_member(now, "n1")), Outcome::Stored);
+    assert_eq!(cluster.ask(0, |node, now| node.change(now, |it| it.online("n0"))), Outcome::Stored);
+    cluster.pass(10_000);
+    assert_eq!((cluster.node(0).running("db").len(), promotions(&cluster)), (1, vec![1]));
+    assert!(cluster.has_logged("db is not promoted on n0"));
+}
+
+#[test]
+fn a_power_cut_just_after_a_failover_does_not_bring_the_old_primary_back() {
+    for seed in testkit::seeds(0..3) {
+        let (mut cluster, primary, replica) = with_two_copies(seed);
+        cluster.crash(primary);
+        cluster.pass_until(30_000, |it| promotions(it).len() == 2);
+        (0..NODES).for_each(|at| cluster.crash(at));
+        cluster.pass(40_000);
+        assert_eq!(promotions(&cluster), [primary, replica, replica]);
+    }
+}
+
+#[test]
+fn a_replica_that_has_left_is_not_promoted_after_a_power_cut() {
+    let (mut cluster, primary, replica) = with_two_copies(1);
+    change(&mut cluster, |it| it.ban("db", "n0"));
+    cluster.call(replica, |node, now| node.shutdown(now));
+    cluster.pass_until(20_000, |it| it.hosts[replica].node.is_none());
+    switch_off(&mut cluster, replica);
+    cluster.pass(3000);
+    (0..NODES).for_each(|at| cluster.crash(at));
+    for _ in 0..400 {
+        switch_off(&mut cluster, primary);
+        cluster.pass(100);
+    }
+    assert_eq!((cluster.node(0).running("db").len(), promotions(&cluster)), (1, vec![primary]));
+}
+
+#[test]
+fn a_last_primary_that_has_lost_its_storage_is_not_promoted() {
+    let (mut cluster, primary, replica) = with_two_copies(1);
+    (0..NODES).for_each(|at| cluster.crash(at));
+    cluster.hosts[primary].storage = Default::default();
+    cluster.pass(40_000);
+    assert_eq!(promotions(&cluster), [primary, replica]);
 }
