@@ -299,7 +299,6 @@ impl Scores {
             Some(node) => node == me,
             None => true,
         };
-        let chooses_me = |it: &Preference| it.is_positive && it.node.as_deref().is_none_or(|node| node == me);
         match (rank, self.position(resource)) {
             (Some(Rank::Primary), _) if service.preferences.iter().any(moves_primary) => Some(MOVABLE_PRIMARY),
             (Some(Rank::Primary), _) => Some(PRIMARY),
@@ -308,7 +307,6 @@ impl Scores {
             (_, Some(_)) => Some(FORMER_REPLICA),
             (None, None) => None,
             _ if !self.lists.contains_key(base_name(resource)) => Some(NEW),
-            _ if service.preferences.iter().any(chooses_me) && self.listed(cx, resource).next().is_none() => None,
             _ => Some(MAY_LACK_DATA),
         }
     }

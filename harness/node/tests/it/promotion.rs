@@ -3,6 +3,7 @@
 use crate::cluster::{Cluster, NEVER, NODES};
 use agents::ExitStatus;
 use harness_node::Outcome;
+use harness_node::Request;
 use std::time::Duration;
 
 fn change(cluster: &mut Cluster, change: impl FnMut(policy_core::Cluster) -> policy_core::Cluster + Send + 'static) {
@@ -89,7 +90,14 @@ fn a_copy_that_may_lack_data_is_promoted_only_on_request() {
     assert_eq!((cluster.node(0).running("db").len(), primaries(&cluster)), (2, vec![]));
     assert!(cluster.has_logged("db is not promoted on n0"));
     change(&mut cluster, move |it| it.prefers_promoted("db", format!("n{replica}"), 10));
-    assert_eq!(primaries(&cluster), [replica]);
+    assert!(primaries(&cluster).is_empty());
+
+    for value in [Some("10".to_owned()), None] {
+        let (node, name) = (format!("n{replica}"), "master-db".to_owned());
+        cluster.request(0, Request::Attribute { node, name, value, delay_ms: None, permanent: true });
+        cluster.pass(5000);
+        assert_eq!(primaries(&cluster), [replica]);
+    }
 }
 
 #[test]
