@@ -129,15 +129,14 @@ pub(crate) fn is_resource_meta(name: &str) -> bool {
 
 /// What the value of a resource's meta-attribute has to be, if this one is not valid.
 pub(crate) fn expected_of_meta(name: &str, value: &str) -> Option<&'static str> {
-    let choices =
-        |list: &'static str| Some(list).filter(|_| !list.split(", ").any(|it| it.eq_ignore_ascii_case(value)));
+    let choices = |list: &'static str| (!list.split(", ").any(|it| it.eq_ignore_ascii_case(value))).then_some(list);
     let kind = match name {
         "target-role" => return choices("Started, Stopped, Promoted, Unpromoted, Master, Slave, default"),
         "multiple-active" => return choices("block, stop_only, stop_start, stop_unexpected"),
         "requires" => return choices("nothing, quorum, fencing, unfencing"),
         "resource-stickiness" | "migration-threshold" | "priority" => {
             let is_infinite = value.trim_start_matches(['+', '-']).eq_ignore_ascii_case("infinity");
-            Some(Kind::Integer).filter(|_| !is_infinite)
+            (!is_infinite).then_some(Kind::Integer)
         }
         "failure-timeout" => Some(Kind::Duration),
         "clone-max" | "clone-node-max" => Some(Kind::Count),
