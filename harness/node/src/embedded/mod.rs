@@ -16,9 +16,7 @@ pub use storage::MemoryStorage;
 use crate::inventory;
 use crate::storage::INVENTORY_FILE;
 use crate::supervisor::ExitReason;
-use crate::{
-    Event, Node, NodeConfig, NodeError, Output, RemoteEvent, RemoteOutput, Reply, Request, RequestError, Status,
-};
+use crate::{Event, Node, NodeConfig, NodeError, Output, RemoteEvent, RemoteOutput, Reply, Request, Status};
 use activity::Activity;
 use agents::executor::KillScope;
 use agents::native::Registry;
@@ -121,8 +119,6 @@ pub struct EmbeddedNode {
     activity: Activity,
     values: Values,
     requests: Requests,
-    /// Those of [`EmbeddedNode::request`], which has no ids.
-    unanswered: BTreeSet<RequestId>,
     members: Members,
     outputs: VecDeque<EmbeddedOutput>,
     /// The time of the last input.
@@ -154,7 +150,7 @@ impl EmbeddedNode {
         node.services.name_directory("storage");
         node.services.keep_write_results();
         let (members, ended) = (Members::new(&mut node), false);
-        let (native_runs, unrecorded, requests, unanswered, outputs, activity) = Default::default();
+        let (native_runs, unrecorded, requests, outputs, activity) = Default::default();
         let mut embedded = EmbeddedNode {
             node,
             agents,
@@ -164,7 +160,6 @@ impl EmbeddedNode {
             activity,
             values,
             requests,
-            unanswered,
             members,
             outputs,
             now,
@@ -280,27 +275,6 @@ impl EmbeddedNode {
     /// request that stores nothing, such as a cleanup, ends as [`Outcome::Stored`] when the node has begun it.
     pub fn submit(&mut self, now: Duration, request: Request) -> RequestId {
         self.enqueue(now, Task::Request(request))
-    }
-
-    /// Like [`submit`](Self::submit), without an [`Outcome`]. `Ok` does not mean that a change is durable: if it fails
-    /// later, that is an [`Event::Warning`].
-    ///
-    /// # Errors
-    /// It was refused at once, and nothing is changed.
-    pub fn request(&mut self, now: Duration, request: Request) -> Result<(), RequestError> {
-        // Their replies have the errors of the CIB.
-        let has_reply = matches!(request, Request::Cib { .. } | Request::Write { .. });
-        let id = self.submit(now, request);
-        let has_ended = |output: &_| matches!(output, EmbeddedOutput::Ended { request, .. } if *request == id);
-        match self.outputs.iter().rposition(has_ended).and_then(|at| self.outputs.remove(at)) {
-            Some(EmbeddedOutput::Ended { outcome: Outcome::Refused(error), .. }) => match error {
-                RequestError::NoQuorum | RequestError::Cib(_) if has_reply => {}
-                error => return Err(error),
-            },
-            Some(_) => {}
-            None => _ = self.unanswered.insert(id),
-        }
-        Ok(())
     }
 
     /// Leaves the cluster cleanly: the resources move away, then comes [`EmbeddedOutput::Exit`].
@@ -434,16 +408,7 @@ impl EmbeddedNode {
             self.requests.abandon();
         }
         while let Some((request, outcome)) = self.requests.poll_outcome() {
-            let warning = match outcome {
-                outcome if !self.unanswered.remove(&request) => {
-                    self.outputs.push_back(EmbeddedOutput::Ended { request, outcome });
-                    continue;
-                }
-                Outcome::Stored => continue,
-                Outcome::Refused(error) => format!("a request was refused: {error}"),
-                Outcome::Unknown => "it is unknown whether a request has taken effect".to_owned(),
-            };
-            self.outputs.push_back(EmbeddedOutput::Event(Event::Warning(warning)));
+            self.outputs.push_back(EmbeddedOutput::Ended { request, outcome });
         }
     }
 

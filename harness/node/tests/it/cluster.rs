@@ -272,7 +272,7 @@ impl Cluster {
 
     pub(crate) fn request(&mut self, at: usize, request: Request) {
         if let Some(node) = &mut self.hosts[at].node {
-            node.request(self.net.now, request).unwrap();
+            node.submit(self.net.now, request);
             self.drain(at);
         }
     }

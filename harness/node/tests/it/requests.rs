@@ -58,7 +58,7 @@ fn without_quorum_nothing_succeeds_even_if_it_changes_nothing() {
     for milliseconds in [5, 30_000] {
         cluster.pass(milliseconds);
         for request in [crm("resource stop job"), crm("resource start job"), Request::Configure(String::new())] {
-            assert_eq!(cluster.call(0, |node, now| node.request(now, request)), Err(RequestError::NoQuorum));
+            assert_eq!(cluster.ask(0, |node, now| node.submit(now, request)), Outcome::Refused(RequestError::NoQuorum));
         }
         assert_eq!(cluster.ask(0, |node, now| node.change(now, |it| it)), Outcome::Refused(RequestError::NoQuorum));
     }
