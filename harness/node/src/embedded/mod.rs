@@ -263,8 +263,8 @@ impl EmbeddedNode {
     }
 
     /// Removes a member with its attributes. Until this node knows that it was shut down or fenced, that is refused
-    /// with [`RequestError::NotNow`]. Erase its storage afterwards. If there is no such member, nothing changes. Repeat
-    /// the call after [`Outcome::Unknown`], and when a member that was absent has returned.
+    /// with [`NotNow`](crate::RequestError::NotNow). Erase its storage afterwards. If there is no such member, nothing
+    /// changes. Repeat the call after [`Outcome::Unknown`], and when a member that was absent has returned.
     pub fn remove_member(&mut self, now: Duration, name: impl Into<String>) -> RequestId {
         let name = self.node.services.canonical_name(&name.into());
         self.enqueue(now, Task::Members(MemberChange::Remove(name)))

@@ -144,6 +144,8 @@ impl World {
         let process = if setup.purpose == Use::Fleet {
             let mut config = services::Config::new((0..setup.nodes).map(id).collect::<Vec<_>>()).in_memory();
             (config.timing, config.short_way) = (timing, true);
+            // These members store nothing, but their cold start stands for that of a fleet that has its state.
+            config.bootstrap = services::BootstrapRule::Majority;
             Process::Fleet(
                 RawEnsemble::new(member, config, services::Identity::new(id(at), ring_sequence), now).unwrap().into(),
             )
