@@ -106,11 +106,15 @@ pub(super) fn add_default_scores(cib: &mut Document, origin: Origin, now: i64) -
     let mut copy = Copy::new(cib, now, false);
     for (service, copies) in promotable_services(&m) {
         let (name, candidates) = (format!("master-{service}"), replicas.candidates(&m, service, &copies));
+        // If copies without the data have all places, one that has it must outweigh their stickiness.
+        let is_displaced = copies.iter().all(|&r| m[r].active.iter().all(|node| !candidates.contains(node)));
+        let running = copies.iter().filter(|&&r| is_displaced && !m[r].active.is_empty());
+        let score = running.map(|&r| m[r].stickiness.value().saturating_add(2)).fold(1, i32::max).to_string();
         for node in m.nodes_in_order().filter(|&node| m.attribute(node, name.as_str()).is_none()) {
             let Some(state) = copy.state_of(&m, node) else { continue };
             let id = sanitize_id(&format!("{DEFAULT_PREFIX}{}-{service}", m.text(m[node].id)));
             let set = copy.transient_set(state);
-            pairs::append(copy.cib, set, &id, &name, if candidates.contains(&node) { "1" } else { "-INFINITY" });
+            pairs::append(copy.cib, set, &id, &name, if candidates.contains(&node) { &score } else { "-INFINITY" });
         }
     }
     Ok(())

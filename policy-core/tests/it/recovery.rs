@@ -68,3 +68,20 @@ fn a_returning_replica_does_not_have_the_data_before_its_probe() {
     let back = restored(&restored(&running.lost("m2")).online("m2"));
     assert_eq!(plan(&settled(back.fenced("m1"))).promoted("db"), [""; 0]);
 }
+
+#[test]
+fn a_cleanup_after_a_probe_that_found_the_service_keeps_its_role_and_parameters() {
+    let mut cluster = settled(probed(web().lost("m1").online("m1"), "web", Role::Running)).cleanup("web", "m1");
+    assert_eq!(run(&mut cluster), [""; 0]);
+    assert_eq!(run(&mut cluster.param("web", "port", 1)), ["stop web on m1", "start web on m1"]);
+}
+
+#[test]
+fn a_node_that_returns_with_the_data_takes_the_place_of_an_empty_copy() {
+    let cluster = settled(with(&["db"]).promotable("dbs", "db").copies("dbs", 1).default_stickiness(100));
+    let primary = plan(&cluster).promoted("db")[0].to_owned();
+    let cluster = settled(cluster.lost(&primary).fenced(&primary));
+    assert_eq!((plan(&cluster).running("db").len(), plan(&cluster).promoted("db").len()), (1, 0));
+    let cluster = settled(cluster.online(&primary));
+    assert!(plan(&cluster).running("db").iter().all(|place| place.promoted && place.node == primary));
+}

@@ -86,9 +86,15 @@ impl Copy<'_> {
         let failure = cib.find_id(state, &format!("{resource}_last_failure_0"));
         let call = |entry| cib.attr(entry, "call-id").and_then(parse_integer);
         let says_stopped = |n| cib.attr(n, "operation") == Some("stop") || cib.attr(n, "rc-code") == Some("7");
+        // A probe that has found the resource healthy is recorded as a failure, too. Its other entry has the role.
+        let is_healthy = |n| {
+            let [operation, interval, rc] = ["operation", "interval", "rc-code"].map(|it| cib.attr(n, it));
+            operation == Some("monitor") && interval == Some("0") && matches!(rc, Some("0" | "8"))
+        };
         let counters = [format!("fail-count-{resource}#"), format!("last-failure-{resource}#")];
         let traces = cib.descendants(state).filter(|&n| match cib.attr(n, "name") {
             Some(name) => counters.iter().any(|counter| name.starts_with(counter)),
+            None if is_healthy(n) => failure == Some(n),
             None => failure.is_some_and(|failure| {
                 cib.parent(n) == cib.parent(failure)
                     && (call(n) == call(failure) || call(n) < call(failure) && says_stopped(n))
