@@ -1,34 +1,28 @@
 //! The promotion scores of agents in Rust, and the promotion of those that have none.
 //!
 //! For such a service, a cluster property lists the copies that have data, and only those get a score. The primary's
-//! node alone writes the list: it adds the running copies after each successful check of the primary, and removes a
+//! node maintains the list: it adds the running copies after each successful check of the primary, and removes a
 //! copy when that stops or its node leaves. A promotion waits until the list of the new primary is stored.
+//! Other nodes only store a list that the configuration lacks.
 //!
 //! A copy is named after the storage of its node, so a node that has lost its storage is in no list. While the copy
 //! runs, its name is in a transient attribute.
 
 mod configured;
+mod history;
+mod lists;
+mod score;
 
 use crate::Request;
 use crate::context::Context;
 use agents::native::Fitness;
 use agents::standard::{Call, RunId};
-use configured::{Preference, Service};
+use configured::Services;
+use lists::{List, Source};
 use policy_core::coordinator::controller::{CibWrite, NodeId};
 use policy_core::scheduler::model::base_name;
+use score::{MAY_LACK_DATA, has_other_primary, running};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// No plain preference outweighs it, and the primary wins a tie.
-const PRIMARY: &str = "1000000";
-/// A constraint on the promoted role may move the primary.
-const MOVABLE_PRIMARY: &str = "5";
-/// The copy has run beside a primary since its start.
-const REPLICA: &str = "4";
-const LAST_PRIMARY: &str = "3";
-const FORMER_REPLICA: &str = "2";
-/// There has never been a primary.
-const NEW: &str = "1";
-const MAY_LACK_DATA: &str = "-1000000";
 
 /// The prefixes of the attributes with the score and with the name of a copy.
 const SCORE: &str = "master-";
@@ -55,6 +49,8 @@ struct Instance {
     promotion: Option<(Call, bool)>,
     /// The number and the list of the last write, until it ends.
     writing: Option<(u64, Vec<String>)>,
+    /// Whether a demotion or stop has begun since the last result.
+    is_leaving: bool,
     failures: u8,
     has_warned: bool,
 }
@@ -83,9 +79,13 @@ pub(crate) struct Scores {
     published: BTreeMap<String, String>,
     /// The resources to review.
     due: BTreeSet<String>,
-    lists: BTreeMap<String, Vec<String>>,
-    /// Empty while there are neither lists nor copies.
-    services: BTreeMap<String, Service>,
+    /// The stopped, listed copies without a history. The planner ignores their scores until their probes, whose results
+    /// cause no new plan. So their scores rise afterwards, which does.
+    unprobed: BTreeSet<String>,
+    /// The version of the CIB in which those had no history.
+    version: (i64, i64, i64),
+    lists: BTreeMap<String, List>,
+    services: Services,
     /// Whether those two are up to date.
     has_read: bool,
     group: Vec<NodeId>,
@@ -99,6 +99,7 @@ impl Scores {
 
     /// An action of a resource has ended.
     pub(crate) fn handle_fitness(&mut self, cx: &Context<'_>, resource: &str, fitness: Fitness) -> Vec<Output> {
+        self.read(cx);
         let (before, mut outputs) = (self.copies.get(resource).map(|it| it.rank), Vec::new());
         let rank = match (fitness, before) {
             (Fitness::Score(_) | Fitness::Stopped, _) => None,
@@ -109,18 +110,17 @@ impl Scores {
         };
         if let Some(rank) = rank {
             if self.storage.is_none() {
-                let node = cx.config.name.replace(|it: char| it.is_whitespace() || it == ':', "_");
-                let storage = self.storage.insert(format!("{node}@{}", cx.calendar().as_millis()));
+                let name = format!("{}{}", lists::prefix(&cx.config.name), cx.calendar().as_millis());
+                let storage = self.storage.insert(name);
                 outputs.push(Output::Store(storage.clone()));
             }
-            self.has_read &= !self.services.is_empty();
+            self.unprobed.remove(resource);
             let copy = self.copies.entry(resource.to_owned()).or_default();
-            copy.rank = rank;
+            (copy.rank, copy.is_leaving) = (rank, false);
             copy.checked = running(cx, resource).filter(|_| rank == Rank::Primary).map(|it| it.1.to_owned()).collect();
         } else if let Some((call, _)) = self.copies.remove(resource).and_then(|it| it.promotion) {
             outputs.push(Output::Refuse(call.run, "the copy has stopped"));
         }
-        self.read(cx);
         let score = if let Fitness::Score(score) = fitness {
             self.self_scored.insert(resource.to_owned());
             score.map(|it| it.to_string())
@@ -139,9 +139,11 @@ impl Scores {
 
     /// Returns the call of an agent, unless it is a promotion that has to wait for its list.
     pub(crate) fn admit(&mut self, call: Call) -> Option<Call> {
-        let Some(copy) = self.copies.get_mut(&call.resource).filter(|_| call.action == "promote") else {
+        let Some(copy) = self.copies.get_mut(&call.resource) else { return Some(call) };
+        copy.is_leaving |= matches!(&*call.action, "demote" | "stop");
+        if call.action != "promote" {
             return Some(call);
-        };
+        }
         self.due.insert(call.resource.clone());
         (copy.promotion, copy.failures) = (Some((call, false)), 0);
         None
@@ -174,6 +176,10 @@ impl Scores {
             self.due.insert(resource.to_owned());
         }
         let service = base_name(resource);
+        // The score of a stopped copy depends on the others, too.
+        let scored = self.published.range(format!("{SCORE}{service}")..format!("{SCORE}{service};"));
+        let scored = scored.filter_map(|(name, _)| name.strip_prefix(SCORE)).filter(|it| base_name(it) == service);
+        self.due.extend(scored.map(str::to_owned));
         for (resource, copy) in self.copies.range_mut(service.to_owned()..format!("{service};")) {
             if base_name(resource) == service {
                 copy.checked.retain(|it| Some(it.as_str()) != old);
@@ -196,14 +202,25 @@ impl Scores {
             (self.group, self.has_read) = (cx.group().to_vec(), false);
         }
         self.read(cx);
+        if !self.unprobed.is_empty() && std::mem::replace(&mut self.version, cx.cib_version()) != self.version {
+            self.due.extend(self.unprobed.extract_if(.., |it| history::exists(cx.cib(), &cx.config.name, it)));
+        }
         for resource in std::mem::take(&mut self.due) {
-            if !self.services.contains_key(base_name(&resource)) && cx.is_dc() && self.lists.remove(&resource).is_some()
+            let is_stopped = !self.copies.contains_key(&resource) && self.position(cx, &resource).is_some();
+            self.unprobed.remove(&resource);
+            if is_stopped && !history::exists(cx.cib(), &cx.config.name, &resource) {
+                self.unprobed.insert(resource.clone());
+            }
+            if !self.services.promotable.contains_key(base_name(&resource))
+                && cx.is_dc()
+                && self.lists.remove(&resource).is_some()
             {
-                outputs.push(Output::Write(0, configured::write_list(&resource, &[])));
+                outputs.push(Output::Write(0, lists::write(&resource, &[])));
             }
             if self.self_scored.contains(&resource) {
                 continue;
             }
+            self.restore_list(&resource, &mut outputs);
             self.review_list(cx, &resource, &mut outputs);
             self.review_rank(cx, &resource, &mut outputs);
             let name = self.name(&resource).filter(|_| self.copies.contains_key(&resource));
@@ -222,14 +239,29 @@ impl Scores {
         if std::mem::replace(&mut self.has_read, true) {
             return;
         }
-        self.lists = configured::lists(cx.cib());
-        let is_used = !(self.lists.is_empty() && self.copies.is_empty());
-        self.services = if is_used { configured::services(cx.cib(), &cx.config.name) } else { BTreeMap::new() };
+        let before = std::mem::replace(&mut self.services, configured::services(cx.cib(), &cx.config.name));
+        self.lists = lists::read(cx.cib(), std::mem::take(&mut self.lists), &before, &self.services);
+        for (resource, copy) in &mut self.copies {
+            // The actions of a plain service report no ranks.
+            let service = base_name(resource);
+            if before.plain.contains(service) && self.services.promotable.contains_key(service) {
+                (copy.rank, copy.checked) = Default::default();
+            }
+        }
         let scored = self.published.keys().filter_map(|name| name.strip_prefix(SCORE)).map(str::to_owned);
         self.due.extend(scored.chain(self.copies.keys().cloned()).chain(self.lists.keys().cloned()));
-        for (service, names) in &self.lists {
+        for (service, List { names, .. }) in &self.lists {
             let numbers = names.iter().filter_map(|name| name.strip_prefix(self.storage.as_deref()?));
             self.due.extend(numbers.filter(|it| it.starts_with(':')).map(|number| format!("{service}{number}")));
+        }
+    }
+
+    /// Stores a list that the configuration lacks, unless this node is writing a newer one.
+    fn restore_list(&self, resource: &str, outputs: &mut Vec<Output>) {
+        if let Some(list) = self.list(resource).filter(|it| it.source != Source::Stored)
+            && self.copies.get(resource).is_none_or(|it| it.writing.is_none())
+        {
+            outputs.push(Output::Write(0, lists::write(base_name(resource), &list.names)));
         }
     }
 
@@ -238,7 +270,9 @@ impl Scores {
         let (Some(me), service) = (self.name(resource), base_name(resource)) else { return };
         let is_eligible = self.score(cx, resource) != Some(MAY_LACK_DATA);
         let Some(copy) = self.copies.get_mut(resource) else { return };
+        let configured = self.services.promotable.get(service);
         let refusal = match copy.failures {
+            _ if configured.is_none() => Some("the service is no longer promotable"),
             _ if !is_eligible => Some("it has not run beside the last primary"),
             MAX_FAILURES.. => Some("the list of the copies that have data cannot be stored"),
             _ => None,
@@ -248,22 +282,26 @@ impl Scores {
         {
             outputs.push(Output::Refuse(call.run, reason));
         }
-        if copy.rank != Rank::Primary && copy.promotion.is_none() {
+        let Some(configured) = configured.filter(|_| copy.rank == Rank::Primary || copy.promotion.is_some()) else {
             return;
-        }
-        let last = copy.writing.as_ref().map(|(_, names)| names).or(self.lists.get(service));
+        };
+        // Without a monitor, no further check will come, so the last result stands.
+        let is_trusted = !configured.is_monitored && copy.rank == Rank::Primary && !copy.is_leaving;
+        let last = copy.writing.as_ref().map(|(_, names)| names).or(self.lists.get(service).map(|it| &it.names));
         // Before the first primary, no copy lacks anything.
-        let has_data = |name: &String| copy.checked.contains(name) || last.is_none_or(|last| last.contains(name));
+        let has_data = |name: &String| {
+            is_trusted || copy.checked.contains(name) || last.is_none_or(|last| lists::position(last, name).is_some())
+        };
         let others = running(cx, resource).map(|(_, name)| name.to_owned()).filter(|it| *it != me && has_data(it));
         let names = Vec::from_iter([me.clone()].into_iter().chain(others));
-        // Several primaries do not compete for the first place.
+        // Several primaries or promotions do not compete for the first place.
         let is_current = last.is_some_and(|last| {
             BTreeSet::from_iter(last) == BTreeSet::from_iter(&names)
-                && (last.first() == Some(&me) || has_other_primary(cx, resource))
+                && (last.first() == Some(&me) || copy.promotion.is_some() || has_other_primary(cx, resource))
         });
         if !is_current || matches!(copy.promotion, Some((_, false))) {
             self.last_write += 1;
-            outputs.push(Output::Write(self.last_write, configured::write_list(service, &names)));
+            outputs.push(Output::Write(self.last_write, lists::write(service, &names)));
             copy.writing = Some((self.last_write, names));
             copy.promotion.iter_mut().for_each(|(_, is_sent)| *is_sent = true);
         } else if copy.writing.is_none() {
@@ -273,7 +311,7 @@ impl Scores {
 
     /// Notes that a copy has become a replica, or warns that none can be promoted.
     fn review_rank(&mut self, cx: &Context<'_>, resource: &str, outputs: &mut Vec<Output>) {
-        let is_listed = self.position(resource).is_some();
+        let is_listed = self.position(cx, resource).is_some();
         let is_ruled_out =
             self.score(cx, resource) == Some(MAY_LACK_DATA) && self.listed(cx, resource).next().is_none();
         let Some(copy) = self.copies.get_mut(resource) else { return };
@@ -287,47 +325,6 @@ impl Scores {
         }
     }
 
-    /// The default score. A listed copy has one before its start, too, so that it is started where its data is.
-    fn score(&self, cx: &Context<'_>, resource: &str) -> Option<&'static str> {
-        let (me, rank) = (&*cx.config.name, self.copies.get(resource).map(|it| it.rank));
-        let service = self.services.get(base_name(resource))?;
-        if service.has_permanent_score || self.self_scored.contains(resource) {
-            return None;
-        }
-        let moves_primary = |it: &Preference| match it.node.as_deref() {
-            Some(node) if it.is_positive => node != me && self.listed(cx, resource).any(|other| other == node),
-            Some(node) => node == me,
-            None => true,
-        };
-        match (rank, self.position(resource)) {
-            (Some(Rank::Primary), _) if service.preferences.iter().any(moves_primary) => Some(MOVABLE_PRIMARY),
-            (Some(Rank::Primary), _) => Some(PRIMARY),
-            (Some(Rank::Replica), Some(_)) => Some(REPLICA),
-            (_, Some(0)) => Some(LAST_PRIMARY),
-            (_, Some(_)) => Some(FORMER_REPLICA),
-            (None, None) => None,
-            _ if !self.lists.contains_key(base_name(resource)) => Some(NEW),
-            _ => Some(MAY_LACK_DATA),
-        }
-    }
-
-    /// The name of the copy on this node. Those of a unique clone end with their numbers.
-    fn name(&self, resource: &str) -> Option<String> {
-        Some(format!("{}{}", self.storage.as_ref()?, resource.strip_prefix(base_name(resource))?))
-    }
-
-    /// The place of that name in its list.
-    fn position(&self, resource: &str) -> Option<usize> {
-        let name = self.name(resource)?;
-        self.lists.get(base_name(resource))?.iter().position(|it| *it == name)
-    }
-
-    /// The nodes on which a listed copy runs.
-    fn listed<'a>(&self, cx: &Context<'a>, resource: &str) -> impl Iterator<Item = &'a str> {
-        let list = self.lists.get(base_name(resource)).map_or(&[][..], Vec::as_slice);
-        running(cx, resource).filter(|(_, name)| list.iter().any(|it| it == name)).map(|(node, _)| node)
-    }
-
     fn publish(&mut self, cx: &Context<'_>, name: String, value: Option<String>) -> Output {
         match &value {
             Some(value) => self.published.insert(name.clone(), value.clone()),
@@ -336,23 +333,4 @@ impl Scores {
         let node = cx.config.name.clone();
         Output::Attribute(Request::Attribute { node, name, value, delay_ms: None, permanent: false })
     }
-}
-
-/// The nodes and names of the copies that run.
-fn running<'a>(cx: &Context<'a>, resource: &str) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
-    values(cx, NAME, resource)
-}
-
-fn has_other_primary(cx: &Context<'_>, resource: &str) -> bool {
-    values(cx, SCORE, resource).any(|(node, it)| node != cx.config.name && matches!(it, PRIMARY | MOVABLE_PRIMARY))
-}
-
-/// The present nodes that have this transient attribute of a resource, with its values.
-fn values<'a>(cx: &Context<'a>, prefix: &str, resource: &str) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
-    // The copies of a unique clone have an attribute each.
-    let (cx, name) = (*cx, format!("{prefix}{}", base_name(resource)));
-    let attributes = cx.attributes.status().range(name.clone()..format!("{name};"));
-    let all = attributes.filter(move |(other, _)| base_name(other) == name).flat_map(|(_, it)| it.values.values());
-    all.filter(move |it| cx.membership.id_of(&it.node).is_some_and(|id| cx.group().contains(&id)))
-        .filter_map(|it| Some((it.node.as_str(), it.value.as_deref()?)))
 }

@@ -4,6 +4,7 @@ use crate::cluster::{Cluster, NEVER, NODES};
 use agents::ExitStatus;
 use harness_node::Outcome;
 use harness_node::Request;
+use policy_core::coordinator::controller::CibWrite;
 use std::time::Duration;
 
 fn change(cluster: &mut Cluster, change: impl FnMut(policy_core::Cluster) -> policy_core::Cluster + Send + 'static) {
@@ -204,4 +205,129 @@ fn a_last_primary_that_has_lost_its_storage_is_not_promoted() {
     cluster.hosts[primary].storage = Default::default();
     cluster.pass(40_000);
     assert_eq!(promotions(&cluster), [primary, replica]);
+}
+
+fn configure(cluster: &mut Cluster, text: &str) {
+    let request = Request::Configure(text.to_owned());
+    assert_eq!(cluster.ask(1, |node, now| node.submit(now, request)), Outcome::Stored);
+    cluster.pass(6000);
+}
+
+fn epoch(cluster: &Cluster) -> u64 {
+    let cib = cluster.node(0).cib();
+    cib.attr(cib.root(), "epoch").unwrap().parse().unwrap()
+}
+
+#[test]
+fn two_promotions_that_wait_together_both_end() {
+    let mut cluster = Cluster::new(1);
+    configure(&mut cluster, "primitive db ocf:demo:Database\nclone dbs db meta promotable=true promoted-max=2");
+    change(&mut cluster, |it| it.disable("dbs"));
+    let before = epoch(&cluster);
+    change(&mut cluster, |it| it.enable("dbs"));
+    assert_eq!(primaries(&cluster).len(), 2);
+    assert!(epoch(&cluster) - before < 8);
+}
+
+#[test]
+fn a_service_that_becomes_promotable_is_promoted_where_it_ran() {
+    for (host, is_stopped) in [(0, false), (2, false), (1, true)] {
+        let mut cluster = Cluster::new(1);
+        change(&mut cluster, move |it| it.service("db", "ocf:demo:Database").prefers("db", format!("n{host}"), 10));
+        if is_stopped {
+            change(&mut cluster, |it| it.disable("db"));
+        }
+        change(&mut cluster, move |it| it.clear("db", format!("n{host}")).enable("db").promotable("dbs", "db"));
+        assert_eq!((promotions(&cluster), primaries(&cluster)), (vec![host], vec![host]));
+    }
+}
+
+#[test]
+fn a_list_ends_when_its_service_becomes_plain() {
+    let (mut cluster, primary, _) = with_two_copies(1);
+    change(&mut cluster, |it| it.remove("dbs").prefers("db", "n0", 1000));
+    assert!(!cluster.node(0).cib().write().contains("copies-of-"));
+    change(&mut cluster, |it| it.disable("db"));
+    change(&mut cluster, |it| it.clear("db", "n0").enable("db").promotable("dbs", "db"));
+    assert_eq!(promotions(&cluster), [primary, 0]);
+}
+
+#[test]
+fn a_deleted_list_is_written_back() {
+    let mut cluster = with_one_copy();
+    change(&mut cluster, |it| it.standby("n1").online("n0"));
+    let writes = vec![CibWrite::Delete { xpath: "//cluster_property_set[@id='promotable-copies']".into() }];
+    let before = epoch(&cluster);
+    cluster.request(0, Request::Write { number: 1, writes });
+    cluster.pass(6000);
+    assert!(epoch(&cluster) > before && cluster.node(0).cib().write().contains("copies-of-db"));
+    assert_eq!((cluster.node(0).running("db").len(), promotions(&cluster)), (1, vec![1]));
+}
+
+#[test]
+fn the_primary_of_a_removed_service_writes_no_list() {
+    let mut cluster = with_one_copy();
+    change(&mut cluster, |it| it.option("maintenance-mode", true));
+    let before = epoch(&cluster);
+    change(&mut cluster, |it| it.remove("dbs").remove("db"));
+    assert_eq!((epoch(&cluster) - before, primaries(&cluster)), (2, vec![1]));
+}
+
+/// The primaries after the only copy, on n1, has been in standby.
+fn primaries_after_standby(stickiness: &'static str) -> Vec<usize> {
+    let mut cluster = with_one_copy();
+    configure(&mut cluster, &format!("rsc_defaults resource-stickiness={stickiness}"));
+    change(&mut cluster, |it| it.copies("dbs", 1).online("n0").standby("n1"));
+    assert_eq!((cluster.node(0).running("db").len(), primaries(&cluster)), (1, vec![]));
+    change(&mut cluster, |it| it.online("n1"));
+    primaries(&cluster)
+}
+
+#[test]
+fn a_listed_copy_takes_the_only_place_from_an_empty_one() {
+    assert_eq!(primaries_after_standby("100"), [1]);
+}
+
+#[test]
+fn a_listed_copy_takes_the_only_place_back_after_a_reboot() {
+    let mut cluster = with_one_copy();
+    configure(&mut cluster, "rsc_defaults resource-stickiness=100");
+    change(&mut cluster, |it| it.copies("dbs", 1).online("n0"));
+    for _ in 0..150 {
+        switch_off(&mut cluster, 1);
+        cluster.pass(100);
+    }
+    assert_eq!((cluster.node(0).running("db").len(), primaries(&cluster)), (1, vec![]));
+    cluster.hosts[1].boots_at = cluster.net.now;
+    cluster.pass(15_000);
+    assert_eq!(primaries(&cluster), [1]);
+}
+
+/// A known defect: no score outweighs infinite stickiness.
+#[test]
+#[should_panic = "the empty copy keeps its place"]
+fn a_listed_copy_takes_the_only_place_despite_infinite_stickiness() {
+    assert_eq!(primaries_after_standby("INFINITY"), [1], "the empty copy keeps its place");
+}
+
+#[test]
+fn a_later_replica_replaces_a_primary_that_has_no_monitor() {
+    let mut cluster = Cluster::new(1);
+    change(&mut cluster, |it| it.remove("job").standby("n0").standby("n2"));
+    configure(&mut cluster, "primitive db ocf:demo:Database\nclone dbs db meta promotable=true");
+    change(&mut cluster, |it| it.online("n0"));
+    switch_off(&mut cluster, 1);
+    cluster.pass(20_000);
+    assert_eq!(promotions(&cluster), [1, 0]);
+}
+
+/// A known defect: its monitor goes on with the parameters of a plain service, and no other copy starts.
+#[test]
+#[should_panic = "no action has reported the copy"]
+fn the_only_copy_of_a_service_that_becomes_promotable_is_promoted() {
+    let mut cluster = Cluster::new(1);
+    change(&mut cluster, |it| it.service("db", "ocf:demo:Database").prefers("db", "n2", 10));
+    change(&mut cluster, |it| it.promotable("dbs", "db").copies("dbs", 1));
+    cluster.pass(20_000);
+    assert_eq!(primaries(&cluster), [2], "no action has reported the copy");
 }
