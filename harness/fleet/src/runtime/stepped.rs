@@ -106,16 +106,6 @@ struct Running {
 }
 
 impl Stepped {
-    /// Starts a member with a [`Config::state_version`].
-    ///
-    /// # Errors
-    /// As [`Fleet::join`].
-    pub fn with_version(start: Start, version: u32, now: Duration) -> Result<(Stepped, Fleet), JoinError> {
-        let config = Config::new(start.name.clone()).members(start.addresses.clone()).state_version(version);
-        let config = if start.stored.is_some() { config.state_dir("") } else { config.in_memory() };
-        Stepped::with_config(config, start, now)
-    }
-
     /// Starts a voting member. Its resolver must not block, and its log goes to [`Effect::Log`].
     ///
     /// # Errors

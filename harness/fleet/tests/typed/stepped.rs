@@ -1,6 +1,6 @@
 //! Members in virtual time, which a test starts, stops and cuts off by hand.
 
-use harness_fleet::{Bytes, Effect, Fleet, Start, Stepped, Trouble};
+use harness_fleet::{Bytes, Config, Effect, Fleet, Start, Stepped, Trouble};
 use std::net::SocketAddr;
 use std::time::Duration;
 use totem_core::services::Write;
@@ -48,7 +48,9 @@ impl World {
         let (name, run, ring_sequence) = (format!("n{i}"), machine.run, machine.ring_sequence);
         let (stored, commit) = (self.is_durable.then(|| machine.file.clone().into()), machine.commit.clone());
         let start = Start { name, addresses, run, ring_sequence, seed: [0; 32], stored, commit, links: false };
-        let (member, _) = machine.process.insert(Stepped::with_version(start, version, self.now).unwrap());
+        let config = Config::new(&start.name).members(start.addresses.clone()).state_version(version);
+        let config = if self.is_durable { config.state_dir("") } else { config.in_memory() };
+        let (member, _) = machine.process.insert(Stepped::with_config(config, start, self.now).unwrap());
         member.handle_capacity(self.now, self.capacity);
     }
 
