@@ -33,7 +33,7 @@ fn a_start_directly_after_a_stop_counts() {
         cluster.pass(20_000);
         assert_eq!(cluster.world.lock().unwrap().running.len(), 1);
     }
-    assert!(cluster.outcomes.is_empty(), "`request` has no outcome");
+    assert_eq!(Vec::from_iter(cluster.outcomes.values()), [&Outcome::Stored; 6]);
 }
 
 #[test]
