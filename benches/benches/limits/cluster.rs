@@ -95,7 +95,7 @@ impl Cluster {
     pub(crate) async fn report(&mut self, operation: &str) {
         let seconds = self.since.elapsed().as_secs_f64();
         for (fleet, _) in &self.members {
-            fleet.request(Request::current()).await;
+            _ = fleet.current().await;
         }
         sleep(POLL_INTERVAL).await;
         let Observed { lost_leases, stall, stall_cpu } = std::mem::take(&mut *self.observed.lock().unwrap());
