@@ -22,7 +22,7 @@
 //! | `remote NAME...` | hosts that run agents and are not members of the ring |
 //! | `guest NAME in RESOURCE` | a remote host that lives in a resource: it boots when that starts, and ends with it |
 //! | `links N` | number of redundant links (knet), counted from 0; by default one network of plain datagrams |
-//! | `totem KEY VALUE`, `quorum KEY VALUE` | as in `corosync.conf` (`totem link_mode active`) |
+//! | `totem KEY VALUE`, `quorum KEY VALUE` | as in `corosync.conf` (`totem link_mode active`); quote blanks (`"1 2"`) |
 //! | `totem transport udp` | multicast, without `links` |
 //! | `quorum device.model net` | the cluster has an arbiter; other keys of `device` are written with dots, too |
 //! | `votes NODE N` | its `quorum_votes` |

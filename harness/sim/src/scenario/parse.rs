@@ -188,7 +188,8 @@ fn one_of(names: Vec<&str>, words: &mut Words<'_>) -> Result<String, ScenarioErr
 
 fn key_value(words: &mut Words<'_>) -> Result<(String, String), ScenarioError> {
     let key = words.next("a key of corosync.conf")?.trim_end_matches(':').to_owned();
-    Ok((key, words.next("its value")?.to_owned()))
+    let is_quoted = words.peek().is_some_and(|word| word.starts_with('"'));
+    Ok((key, if is_quoted { words.quoted()? } else { words.next("its value")?.to_owned() }))
 }
 
 pub(super) fn network(s: &Scenario, words: &mut Words<'_>) -> Result<(NetworkSetting, Option<u8>), ScenarioError> {

@@ -38,6 +38,15 @@ always at most one ip
 }
 
 #[test]
+fn a_value_with_a_blank_is_read_and_written_in_quotes() {
+    let s = parse("nodes a b\nquorum auto_tie_breaker_node \"1 2\"\ntotem token \"1000\"\n").unwrap();
+    assert_eq!((&*s.quorum[0].1, &*s.totem[0].1), ("1 2", "1000"));
+    let again = parse(&Script::from(s.clone()).write()).unwrap();
+    assert_eq!((again.quorum, again.totem), (s.quorum, s.totem));
+    assert_eq!(wrong("nodes a\nquorum k \"1 2\n"), "2:14: expected a closing quote, found the end of the line");
+}
+
+#[test]
 fn errors_have_line_and_column() {
     assert_eq!(wrong("nodes a\nat 5s crash b\n"), "2:13: expected a node (a), found 'b'");
     assert_eq!(wrong("nodes a\nat soon crash a\n"), "2:4: expected a time such as 500ms, 30s or 2min, found 'soon'");

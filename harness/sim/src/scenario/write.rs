@@ -45,12 +45,20 @@ fn cluster(s: &Scenario) -> Vec<String> {
         None => format!("remote {}", remote.name),
     }));
     lines.extend((s.links > 0).then(|| format!("links  {}", s.links)));
-    lines.extend(s.interfaces.iter().map(|(link, key, value)| format!("link   {link} {key} {value}")));
-    lines.extend(s.totem.iter().map(|(key, value)| format!("totem  {key} {value}")));
-    lines.extend(s.quorum.iter().map(|(key, value)| format!("quorum {key} {value}")));
+    lines.extend(s.interfaces.iter().map(|(link, key, value)| format!("link   {link} {}", setting(key, value))));
+    lines.extend(s.totem.iter().map(|(key, value)| format!("totem  {}", setting(key, value))));
+    lines.extend(s.quorum.iter().map(|(key, value)| format!("quorum {}", setting(key, value))));
     lines.extend(s.network.iter().map(|&(setting, link)| describe(&Event::Network(setting, link))));
     lines.extend((!s.configuration.is_empty()).then(|| format!("\nconfigure {{\n{}}}\n", s.configuration)));
     lines
+}
+
+/// A key of `corosync.conf` and its value, which is quoted if it has several words.
+fn setting(key: &str, value: &str) -> String {
+    match value.split_whitespace().collect::<Vec<_>>()[..] {
+        [word] => format!("{key} {word}"),
+        ref words => format!("{key} \"{}\"", words.join(" ")),
+    }
 }
 
 fn timeline(s: &Scenario) -> Vec<String> {
