@@ -41,6 +41,7 @@ mod records;
 mod replica;
 mod requests;
 mod routing;
+mod sbd;
 mod shutdown;
 mod start;
 mod status;
