@@ -1,7 +1,8 @@
 //! The wait for a target's watchdog [CT-9.8].
 //!
 //! A node feeds its watchdog while it is in the cluster. The countdown therefore runs only while the target is
-//! continuously absent, or after it has acknowledged the order to reset itself.
+//! continuously absent, or after it has acknowledged the order to reset itself. If the nodes feed under leases, the
+//! caller says when it is over.
 
 use super::message::{FenceResult, OperationId};
 use super::{Fencer, Timer};
@@ -16,7 +17,8 @@ pub(super) struct Countdown {
     wait: Duration,
     /// What is left after the present step.
     left: Duration,
-    running: bool,
+    /// When it began to run.
+    began: Option<Duration>,
     /// The target has been out of the cluster.
     was_away: bool,
 }
@@ -28,9 +30,35 @@ impl Fencer {
         self.peers_settled = settled;
     }
 
-    /// Begins the waits for watchdogs anew, because their targets may have had quorum until now.
+    /// Sets whether waits for watchdogs end by [`Self::end_lease_wait`] instead of by the clock.
     #[doc(hidden)]
-    pub fn restart_watchdog_waits(&mut self) {
+    pub fn set_watchdog_leases(&mut self, now: Duration, has_leases: bool) {
+        if std::mem::replace(&mut self.has_leases, has_leases) != has_leases {
+            self.fail_countdowns(now);
+        }
+    }
+
+    /// The operations that wait for that, each with its target and the beginning of its wait.
+    #[doc(hidden)]
+    pub fn lease_waits(&self) -> impl Iterator<Item = (&OperationId, &str, Duration)> {
+        self.lease_waits.iter().filter_map(|id| {
+            let operation = self.operations.get(id)?;
+            let countdown = operation.owned.as_ref().filter(|owned| owned.asked.is_some())?.watchdog?;
+            Some((id, &*operation.record.target, countdown.began?))
+        })
+    }
+
+    /// The target of such an operation has been reset, or its watchdog no longer counts.
+    #[doc(hidden)]
+    pub fn end_lease_wait(&mut self, now: Duration, id: &OperationId, is_reset: bool) {
+        if self.lease_waits.remove(id) && self.countdown(id).is_some() {
+            self.watchdog_fired(now, id, is_reset);
+            self.settle(now);
+        }
+    }
+
+    /// Begins the waits for watchdogs anew, because their targets may have had quorum until now.
+    fn restart_watchdog_waits(&mut self) {
         let wait = self.watchdog.unwrap_or_default();
         for countdown in self.operations.values_mut().filter_map(|it| it.owned.as_mut()?.watchdog.as_mut()) {
             countdown.wait = countdown.wait.max(wait);
@@ -41,7 +69,7 @@ impl Fencer {
     /// Makes the operation succeed once its target cannot have fed its watchdog for `wait`.
     pub(super) fn await_watchdog(&mut self, now: Duration, id: &OperationId, wait: Duration) {
         let Some(owned) = self.operations.get_mut(id).and_then(|o| o.owned.as_mut()) else { return };
-        owned.watchdog = Some(Countdown { wait, left: wait, running: false, was_away: false });
+        owned.watchdog = Some(Countdown { wait, left: wait, began: None, was_away: false });
         self.follow_target(now, id);
     }
 
@@ -83,10 +111,15 @@ impl Fencer {
     }
 
     pub(super) fn start_countdown(&mut self, now: Duration, id: &OperationId) {
-        if self.countdown(id).is_some_and(|countdown| !std::mem::replace(&mut countdown.running, true)) {
+        if let Some(countdown) = self.countdown(id).filter(|countdown| countdown.began.is_none()) {
+            countdown.began = Some(now);
             // The total timeout must not cut the watchdog wait short.
             self.disarm(id, |timer| matches!(timer, Timer::Total(_)));
-            self.count_down(now, id);
+            if self.has_leases {
+                self.lease_waits = self.lease_waits().map(|(id, ..)| id).chain([id]).cloned().collect();
+            } else {
+                self.count_down(now, id);
+            }
         }
     }
 
@@ -98,7 +131,7 @@ impl Fencer {
         countdown.left = countdown.left.max(least);
         let step = countdown.left.min(STEP);
         if step.is_zero() {
-            return self.watchdog_fired(now, id);
+            return self.watchdog_fired(now, id, true);
         }
         countdown.left -= step;
         self.arm(id, now.saturating_add(step), Timer::Watchdog(id.clone()));

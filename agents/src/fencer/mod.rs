@@ -128,6 +128,9 @@ pub struct Fencer {
     watchdog: Option<Duration>,
     /// The nodes that have a watchdog; `None` means all.
     watchdog_nodes: Option<BTreeSet<String>>,
+    /// They feed it under leases, and these operations may be waiting for the end of one.
+    has_leases: bool,
+    lease_waits: BTreeSet<OperationId>,
     devices: BTreeMap<String, device::Device>,
     agents: BTreeMap<String, device::Agent>,
     levels: Vec<Level>,
@@ -176,6 +179,8 @@ impl Fencer {
             watchdog: None,
             peers_settled: true,
             watchdog_nodes: None,
+            has_leases: false,
+            lease_waits: BTreeSet::new(),
             devices: BTreeMap::new(),
             agents: BTreeMap::new(),
             levels: Vec::new(),

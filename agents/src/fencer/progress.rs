@@ -250,10 +250,10 @@ impl Fencer {
         true
     }
 
-    pub(super) fn watchdog_fired(&mut self, now: Duration, id: &OperationId) {
+    pub(super) fn watchdog_fired(&mut self, now: Duration, id: &OperationId, is_reset: bool) {
         // Check again: the watchdog may have been disabled during the wait.
         let sure = self.operations.get(id).is_some_and(|operation| self.has_watchdog(&operation.record.target));
-        if !sure {
+        if !(sure && is_reset) {
             let reason = "The target's watchdog can no longer be relied on to have reset it";
             return self.conclude(now, id, FenceResult::failed(1, ExecutionStatus::NoFenceDevice, reason));
         }

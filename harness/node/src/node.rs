@@ -131,7 +131,7 @@ impl Node {
     pub fn handle_datagram(&mut self, now: Duration, link: usize, from: SocketAddr, datagram: Bytes) {
         self.ring.member.handle_datagram(now, LinkIx(link as u8), from, datagram);
         self.pump_ring(now);
-        self.services.handle_ring_state(now, self.ring.is_settled());
+        self.services.handle_ring_state(now, self.ring.is_settled(), self.ring.lease_renewal());
     }
 
     /// An agent's run has ended.
@@ -145,7 +145,7 @@ impl Node {
         if self.ring.member.poll_timeout().is_some_and(|at| at <= now) {
             self.ring.member.handle_timeout(now);
         }
-        self.services.handle_ring_state(now, self.ring.is_settled());
+        self.services.handle_ring_state(now, self.ring.is_settled(), self.ring.lease_renewal());
         self.services.handle_needed_votes(self.ring.needed_votes());
         if !self.services.is_due(now) {
             return self.pump_ring(now);
@@ -174,10 +174,9 @@ impl Node {
         self.services.reconfigure(totem);
     }
 
-    /// Whether to feed the watchdog: [`Services::may_go_on`].
-    #[doc(alias = "may_feed_watchdog")]
-    pub fn may_go_on(&self) -> bool {
-        self.services.may_go_on()
+    /// Until when to feed the watchdog: [`Services::feed_until`].
+    pub fn feed_until(&self) -> Duration {
+        self.services.feed_until()
     }
 
     /// The releases and message formats of all nodes, and what keeps the upgrade from being confirmed.

@@ -42,13 +42,27 @@ pub(crate) enum Rule {
     /// [OW-9.2]
     NeedEvidence,
     /// [OW-10.1]
-    ExchangePromises,
+    RenewInDecidedRing,
+    /// [OW-10.1]
+    RepeatWithDevice,
+    /// [OW-10.2]
+    ExchangeDeclarations,
+    /// [OW-10.2]
+    KeepToLimit,
+    /// [OW-10.2]
+    StoreLimitFirst,
     /// [OW-10.2]
     StayArmed,
     /// [OW-10.2]
     ReachEveryQuorum,
     /// [OW-10.2]
     StoreBeforeAcknowledging,
+    /// [OW-10.3]
+    RestartAtJoin,
+    /// [OW-10.3]
+    HearAllMembers,
+    /// [OW-10.3]
+    RenewAfterWait,
 }
 
 /// Whether a rule is in force. Only tests can remove one.

@@ -163,6 +163,20 @@ impl DeviceSettings {
     }
 }
 
+impl DeviceSettings {
+    /// How long after the loss of a member the others may be without the device's decision, if they need the time
+    /// `ring` to form a new ring.
+    #[doc(hidden)]
+    pub fn longest_vote(&self, ring: Duration) -> Duration {
+        let checked = ring + self.heuristics.as_ref().map_or(Duration::ZERO, |it| it.sync_timeout);
+        let decided = match self.model {
+            DeviceModel::Net(_) => checked.max(crate::quorum::arbiter::silence_limit(heartbeat(self.timeout))),
+            _ => Duration::MAX,
+        };
+        decided.min(ring + self.sync_timeout)
+    }
+}
+
 /// The heartbeat of a device with this timeout [QG-4.3].
 pub(crate) fn heartbeat(timeout: Duration) -> Duration {
     timeout.mul_f64(0.8).clamp(Duration::from_secs(1), Duration::from_secs(120))

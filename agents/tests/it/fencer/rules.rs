@@ -160,18 +160,22 @@ fn the_wait_for_a_watchdog_fails_at_once_after_an_interruption() {
 }
 
 #[test]
-fn a_restarted_wait_for_a_watchdog_takes_the_whole_current_time() {
-    let mut c = Cluster::new(&["n1"]);
-    c.fencers.get_mut("n1").unwrap().set_watchdog(START, Some(Duration::from_secs(10)));
-    c.request("n1", Request::new("x", "n3", "reboot", 60));
-    c.run(Duration::from_secs(8));
-    let fencer = c.fencers.get_mut("n1").unwrap();
-    fencer.set_watchdog(c.net.now, Some(Duration::from_secs(15)));
-    fencer.restart_watchdog_waits();
-    c.run(Duration::from_secs(14));
-    assert!(c.verdicts.is_empty());
-    c.run(Duration::from_secs(2));
-    assert!(c.verdicts[0].result.is_ok());
+fn a_wait_for_a_lease_ends_only_when_the_caller_says_so() {
+    for is_reset in [true, false] {
+        let mut c = Cluster::new(&["n1"]);
+        let fencer = c.fencers.get_mut("n1").unwrap();
+        fencer.set_watchdog_leases(START, true);
+        fencer.set_watchdog(START, Some(Duration::from_secs(10)));
+        c.request("n1", Request::new("x", "n3", "reboot", 60));
+        c.run(Duration::from_secs(300));
+        assert!(c.verdicts.is_empty());
+        let fencer = c.fencers.get_mut("n1").unwrap();
+        let (id, target, _) = fencer.lease_waits().next().unwrap();
+        assert_eq!(target, "n3");
+        fencer.end_lease_wait(c.net.now, &id.clone(), is_reset);
+        c.run(Duration::from_secs(1));
+        assert_eq!(c.verdicts[0].result.is_ok(), is_reset);
+    }
 }
 
 #[test]

@@ -432,7 +432,11 @@ impl<'g> Driver<'g> {
                 Some(transcript) = self.transcripts.recv() => self.log_transcript(None, transcript),
                 Some(datagram) = self.notices.recv() => self.handle_notice(&datagram),
                 Some(ask) = self.control_server.next() => self.answer(ask),
-                Some(message) = self.clients.next() => self.serve_client(message),
+                Some(message) = self.clients.next() => {
+                    // An answer after the end of the lease would let sbd go on feeding, should this loop then hang.
+                    self.watch_sbd();
+                    self.serve_client(message);
+                }
                 (remote, event) = self.remotes.next() => self.handle_remote_event(&remote, event),
                 Some(written) = self.disk.next() => self.written(written),
                 Some(callback) = async { self.beside.looks.as_mut()?.recv().await } => self.feed(callback),
@@ -454,7 +458,7 @@ impl<'g> Driver<'g> {
                     self.feed(|node, now| node.shutdown(now));
                 }
             }
-            self.node.handle_ring_state(self.clock.now(), self.ring.is_settled());
+            self.node.handle_ring_state(self.clock.now(), self.ring.is_settled(), self.ring.lease_renewal());
             self.node.handle_needed_votes(Some(self.ring.needed_votes()));
             if self.node.poll_timeout().is_some_and(|at| at <= self.clock.now()) {
                 self.feed(|node, now| node.handle_timeout(now));

@@ -42,7 +42,7 @@ impl Driver<'_> {
                 cib_changes: self.node.cib_changes(),
                 remote: None,
                 hides_lost_quorum: self.supervision.sbd.as_ref().is_some_and(|sbd| sbd.reliable_timeout().is_some())
-                    && self.node.may_go_on(),
+                    && self.clock.now() < self.node.feed_until(),
             })),
             ToNode::SbdKnows(phase) => {
                 let late = self.supervision.sbd.as_mut().and_then(|sbd| sbd.late_handshake.as_mut());
@@ -55,7 +55,7 @@ impl Driver<'_> {
     pub(super) fn watch_sbd(&mut self) {
         let now = self.clock.now();
         let Some(sbd) = self.supervision.sbd.as_mut().filter(|sbd| sbd.due() <= now) else { return };
-        let is_ready = sbd.tick(now, self.ring.iterations(), self.node.may_go_on());
+        let is_ready = sbd.tick(now, self.ring.iterations(), self.node.feed_until());
         if self.handshake.phase() == Phase::Waiting {
             if is_ready && !self.is_ring_only() {
                 self.handshake.handle_ready();

@@ -101,6 +101,8 @@ struct Shared {
     settled: AtomicBool,
     /// The last known [`RingMember::needed_votes`].
     needed_votes: AtomicU32,
+    /// [`RingMember::lease_renewal`] in microseconds, or 0.
+    lease_renewal: AtomicU64,
 }
 
 /// A handle for threads that may block until the loop answers.
@@ -209,6 +211,10 @@ impl Ring {
 
     pub(super) fn is_settled(&self) -> bool {
         self.shared.settled.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn lease_renewal(&self) -> Option<Duration> {
+        Some(Duration::from_micros(self.shared.lease_renewal.load(Ordering::Relaxed))).filter(|at| !at.is_zero())
     }
 
     pub(super) fn needed_votes(&self) -> u32 {
@@ -377,6 +383,8 @@ impl Driver for RingLoop {
         if let Some(votes) = self.member.needed_votes() {
             self.shared.needed_votes.store(votes, Ordering::Relaxed);
         }
+        let renewal = self.member.lease_renewal().and_then(|at| u64::try_from(at.as_micros()).ok());
+        self.shared.lease_renewal.store(renewal.unwrap_or(0), Ordering::Relaxed);
         self.shared.settled.store(self.member.is_settled(), Ordering::Relaxed);
         if let Some(pause) = self.pauses.end(self.clock.now()) {
             self.desk.note_pause(self.clock.epoch() + pause.at, pause.span);

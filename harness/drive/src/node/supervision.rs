@@ -80,7 +80,8 @@ impl Driver<'_> {
         let Some(watchdog) = self.supervision.watchdog.as_mut().filter(|watchdog| watchdog.due() <= now) else {
             return;
         };
-        if let Some(error) = watchdog.tick(now, self.ring.iterations(), self.node.may_go_on()) {
+        let until = self.node.feed_until();
+        if let Some(error) = watchdog.tick(self.clock.now(), self.ring.iterations(), until) {
             self.note(Kind::Fault, format!("the watchdog cannot be updated and will reset this machine: {error}"));
         }
     }

@@ -60,13 +60,15 @@ impl Sbd {
 
     /// As [`Feeder::handle_timeout`]. Returns whether sbd runs and has finished starting.
     ///
-    /// sbd judges by the CIB, which says nothing while a ring is being formed. So a node that may not go on suspends
+    /// sbd judges by the CIB, which says nothing while a ring is being formed. So a node without a lease suspends
     /// sbd's main process. The watchdog then expires, whatever happens to the node's own process.
-    pub(crate) fn tick(&mut self, now: Duration, ring_iterations: u64, may_go_on: bool) -> bool {
+    pub(crate) fn tick(&mut self, now: Duration, ring_iterations: u64, until: Duration) -> bool {
         // Signal 0 needs no descriptor, so a node that has none left does not lose track of sbd.
         let known = self.daemon.filter(|&pid| rustix::process::test_kill_process(pid).is_ok());
         self.daemon = known.or_else(|| (!Path::new(STARTING).exists()).then(daemon)?);
-        let action = self.feeder.handle_timeout(now, ring_iterations, may_go_on || self.settings.watchdog.is_none());
+        let until = if self.settings.watchdog.is_some() { until } else { Duration::MAX };
+        let action = self.feeder.handle_timeout(now, ring_iterations, until);
+        let action = action.map(|action| if action == Action::Abandon { action } else { Action::Feed });
         if let Some((pid, action)) = self.daemon.zip(action).filter(|&next| Some(next) != self.last) {
             let signal = if action == Action::Feed { Signal::CONT } else { Signal::STOP };
             self.last = kill_process(pid, signal).ok().map(|()| (pid, action));

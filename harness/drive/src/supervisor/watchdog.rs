@@ -53,17 +53,18 @@ impl Feeding {
     }
 
     /// As [`Feeder::handle_timeout`]. Returns the first of a series of errors.
-    pub(crate) fn tick(&mut self, now: Duration, ring_iterations: u64, may_go_on: bool) -> Option<io::Error> {
-        if self.feeder.handle_timeout(now, ring_iterations, may_go_on)? == Action::Feed {
+    pub(crate) fn tick(&mut self, now: Duration, ring_iterations: u64, until: Duration) -> Option<io::Error> {
+        let (action, mut first_error) = (self.feeder.handle_timeout(now, ring_iterations, until)?, None);
+        if action != Action::Abandon {
             let error = self.take().and_then(|device| self.device.insert(device).feed()).err();
             let was_failing = std::mem::replace(&mut self.failing, error.is_some());
-            return error.filter(|_| !was_failing);
+            first_error = error.filter(|_| !was_failing);
         }
         // Closing would stop the timer of any other device.
-        if self.armed.is_some() {
+        if action != Action::Feed && self.armed.is_some() {
             self.abandon();
         }
-        None
+        first_error
     }
 
     pub(super) fn abandon(&mut self) {

@@ -5,7 +5,7 @@ mod incarnation;
 pub(crate) mod node_names;
 
 use crate::wire::{self, PACEMAKERS};
-use harness_ownership::watchdogs::Votes;
+use harness_ownership::leases::Votes;
 use policy_core::coordinator::controller::{self, FEATURE_SET, FeatureSet};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -49,9 +49,11 @@ pub struct NodeConfig {
     /// Receive buffer size of the driver in bytes, if it is limited.
     #[doc(alias = "receive_buffer_size")]
     pub receive_room: Option<usize>,
-    /// The driver feeds a watchdog that resets this machine after this time without feeding. It asks
-    /// [`crate::Node::may_go_on`] before each feeding.
+    /// The driver feeds a watchdog that resets this machine after this time without feeding. It compares the clock
+    /// with [`crate::Node::feed_until`] before each feeding.
     pub watchdog: Option<Duration>,
+    /// For how long another program, such as sbd, goes on feeding that watchdog when the driver hangs.
+    pub watchdog_delay: Duration,
     /// The process id that the node shows in process groups.
     pub process_id: u32,
     /// The release of its program, as [`upgrade`](crate::upgrade) shows it.
@@ -168,6 +170,7 @@ impl NodeConfig {
             ports: BTreeMap::new(),
             receive_room: None,
             watchdog: None,
+            watchdog_delay: Duration::ZERO,
             process_id: 1,
             release: env!("CARGO_PKG_VERSION").to_owned(),
             features: Vec::new(),

@@ -104,7 +104,7 @@ impl<'a> Context<'a> {
         self.is_beside_pacemaker() && !self.group().is_empty()
     }
 
-    /// Whether a member is known to speak Metronome's protocol, and so announces migrations and stores promises.
+    /// Whether a member is known to speak Metronome's protocol, and so announces migrations and stores leases.
     pub(crate) fn speaks_own_protocol(&self, id: NodeId) -> bool {
         !self.is_beside_pacemaker() && self.releases.is_introduced(id)
     }

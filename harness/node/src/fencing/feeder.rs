@@ -1,8 +1,9 @@
 //! Decides when a node feeds its watchdog.
 //!
-//! Opening a watchdog device restarts its timer, and closing it may do so. So a node that must be reset closes the
-//! device at once, and a process that finds the timer running opens the device only when it may feed it. Otherwise each
-//! crash and restart would postpone the reset on which the other nodes rely.
+//! Opening a watchdog device restarts its timer, and so may closing it, also by a crash. None of that may happen after
+//! the lease has ended, or it would postpone the reset on which the other nodes rely. So the device stays open only
+//! while its timer would expire within the lease, and a process that finds the timer running opens the device only
+//! when it may feed it.
 
 use std::time::Duration;
 
@@ -15,6 +16,8 @@ const RETRY: Duration = Duration::from_millis(100);
 pub enum Action {
     /// Feed it. Open it first if it is closed.
     Feed,
+    /// Do that, and then abandon it.
+    FeedAndAbandon,
     /// Close it if it is open, and leave its timer running.
     Abandon,
 }
@@ -22,7 +25,7 @@ pub enum Action {
 /// Schedules the feeding of one watchdog by one process.
 #[derive(Clone, Debug)]
 pub struct Feeder {
-    interval: Duration,
+    timeout: Duration,
     next: Duration,
     ring_iterations: u64,
 }
@@ -30,11 +33,7 @@ pub struct Feeder {
 impl Feeder {
     /// For a watchdog that resets its machine after `timeout`.
     pub fn new(timeout: Duration) -> Feeder {
-        Feeder {
-            interval: (timeout / 5).clamp(RETRY, Duration::from_secs(1)),
-            next: Duration::ZERO,
-            ring_iterations: 0,
-        }
+        Feeder { timeout, next: Duration::ZERO, ring_iterations: 0 }
     }
 
     /// When to call [`Feeder::handle_timeout`].
@@ -43,31 +42,53 @@ impl Feeder {
     }
 
     /// Call this from the loop of the services, with the number of iterations of the ring's loop and with
-    /// [`Services::may_go_on`](crate::Services::may_go_on). So the watchdog is not fed when either loop hangs.
-    pub fn handle_timeout(&mut self, now: Duration, ring_iterations: u64, may_go_on: bool) -> Option<Action> {
+    /// [`Services::feed_until`](crate::Services::feed_until). So the watchdog is not fed when either loop hangs, even
+    /// if it needs no lease. Read the clock last, and act at once.
+    pub fn handle_timeout(&mut self, now: Duration, ring_iterations: u64, until: Duration) -> Option<Action> {
         if now < self.next {
             return None;
         }
-        // A hung ring thread cannot report a loss of quorum, so `may_go_on` alone could be stale.
         let ring_runs = std::mem::replace(&mut self.ring_iterations, ring_iterations) != ring_iterations;
-        self.next = now + if may_go_on && ring_runs { self.interval } else { RETRY };
-        // Close the device now: closing may restart its timer, so a later exit would postpone the reset.
-        if may_go_on { ring_runs.then_some(Action::Feed) } else { Some(Action::Abandon) }
+        self.next = now + RETRY;
+        if now >= until {
+            return Some(Action::Abandon);
+        }
+        ring_runs.then(|| {
+            // The last feeding comes just before the end, so that the machine lives as long as it may.
+            let interval = (self.timeout / 5).min(Duration::from_secs(1));
+            self.next = (now + interval).min(until.saturating_sub(RETRY / 2)).max(self.next);
+            if now + self.timeout <= until { Action::Feed } else { Action::FeedAndAbandon }
+        })
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use testnet::ms;
 
     #[test]
-    fn only_a_node_whose_ring_runs_and_that_may_go_on_feeds() {
+    fn only_a_node_whose_ring_runs_and_that_has_a_lease_feeds() {
         let mut feeder = Feeder::new(Duration::from_secs(5));
-        let mut at = |ms, iterations, may| feeder.handle_timeout(Duration::from_millis(ms), iterations, may);
-        assert_eq!(at(0, 1, true), Some(Action::Feed));
-        assert_eq!(at(900, 2, true), None, "once a second");
-        assert_eq!(at(1000, 1, true), None, "the ring hangs");
-        assert_eq!(at(1100, 2, false), Some(Action::Abandon));
-        assert_eq!(at(1200, 3, true), Some(Action::Feed));
+        let mut at = |now, iterations, until| feeder.handle_timeout(ms(now), iterations, ms(until));
+        assert_eq!(at(0, 1, 9000), Some(Action::Feed));
+        assert_eq!(at(900, 2, 9000), None, "once a second");
+        assert_eq!(at(1000, 1, 9000), None, "the ring hangs");
+        assert_eq!(at(1100, 2, 0), Some(Action::Abandon));
+        assert_eq!(at(1200, 3, 9000), Some(Action::Feed));
+    }
+
+    #[test]
+    fn a_crash_cannot_restart_the_timer_after_the_lease_has_ended() {
+        let (mut feeder, until, mut last) = (Feeder::new(ms(5000)), ms(8410), Duration::ZERO);
+        for iteration in 1..100 {
+            let now = feeder.poll_timeout();
+            match feeder.handle_timeout(now, iteration, until).unwrap() {
+                Action::Feed => assert!(now + ms(5000) <= until, "it is left open at {now:?}"),
+                Action::FeedAndAbandon => last = now,
+                Action::Abandon => assert!(now >= until),
+            }
+        }
+        assert!(until - RETRY <= last && last < until, "it was last fed at {last:?}");
     }
 }

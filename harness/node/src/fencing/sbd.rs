@@ -7,7 +7,7 @@ use cib_core::rules::{parse_boolean, parse_integer, parse_milliseconds};
 use std::time::Duration;
 
 /// How long sbd continues feeding after the node's last answer.
-const DETECTION: Duration = Duration::from_secs(5);
+pub const DETECTION: Duration = Duration::from_secs(5);
 /// The default of `SBD_WATCHDOG_TIMEOUT`. On IBM Z, the watchdog `diag288` cannot count less than 15 s.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(if cfg!(target_arch = "s390x") { 15 } else { 5 });
 /// The variables of sbd(8).
@@ -86,7 +86,7 @@ impl Settings {
         let mut watchdog = None;
         if watches && feeds && !has_disk && device != "/dev/null" {
             match timeout(given('1').next_back(), text("SBD_WATCHDOG_TIMEOUT").as_deref()) {
-                // A node promises twice its timeout, which has to cover the detection, too.
+                // Pacemaker and release 0.6.0 wait for twice the timeout, which has to cover the detection, too.
                 Ok(timeout) => watchdog = Some((device, timeout.max(DETECTION))),
                 Err(setting) => warnings.push(format!("{UNRELIABLE}: {setting} is no time of a second or more")),
             }

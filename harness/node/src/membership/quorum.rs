@@ -2,7 +2,7 @@
 
 use super::Membership;
 use crate::NodeConfig;
-use harness_ownership::watchdogs::Votes;
+use harness_ownership::leases::Votes;
 use policy_core::coordinator::controller::NodeId;
 use std::collections::BTreeSet;
 use totem_core::quorum::TieBreaker;

@@ -32,15 +32,14 @@ impl Ownership {
 
     /// A listed node that has left resources running counts even if it was deleted from the CIB.
     pub(crate) fn update_nodes(&mut self, cx: &Context<'_>, watchdog: &Watchdog) {
-        let withdrawn = cx.config.whole_cluster().into_iter().filter(|&id| watchdog.has_declared_withdrawal(id));
-        let nodes = configured_members(cx.cib()).map(|(id, _)| id).chain(withdrawn).map(member).collect();
+        let unlimited = cx.config.whole_cluster().into_iter().filter(|&id| watchdog.has_unlimited_lease(id));
+        let nodes = configured_members(cx.cib()).map(|(id, _)| id).chain(unlimited).map(member).collect();
         self.record.set_nodes(nodes);
     }
 
     pub(crate) fn update_quorum(&mut self, cx: &Context<'_>) {
         let has_quorum = cx.may_act();
         if !has_quorum && self.record.is_in_sync() && self.fencing_is_survivable(cx) {
-            self.may_be_fenced = true;
             self.record.leave();
         }
         self.record.handle_quorum(has_quorum);
@@ -143,11 +142,11 @@ impl Ownership {
     }
 
     /// Acts on what has changed around the record. Call it before [`Self::advance`].
-    pub(crate) fn review(&mut self, cx: &Context<'_>, watchdog: &Watchdog, fencer: &Fencer, connections: &Connections) {
+    pub(crate) fn review(&mut self, cx: &Context<'_>, fencer: &Fencer, connections: &Connections) {
         let is_in_sync = self.record.is_in_sync();
         debug_assert!(!is_in_sync || !(self.is_shutting_down || self.is_ping), "nobody would fence this replica");
         debug_assert!(!is_in_sync || self.is_shared(), "a member without a record has seen none of its claims");
-        self.join_replicas(cx, watchdog, fencer, connections);
+        self.join_replicas(cx, fencer, connections);
         if !cx.is_dc() {
             self.show_handovers(cx, &Default::default());
         }
@@ -191,16 +190,16 @@ impl Ownership {
     /// Makes this node an in-sync replica as soon as a coordinator expects it to be up, and would fence it if it is
     /// lost. If a member is leaving, there may be no coordinator until it has gone, and only an in-sync replica would
     /// still know then that it need not be fenced ([OW-5.2]).
-    fn join_replicas(&mut self, cx: &Context<'_>, watchdog: &Watchdog, fencer: &Fencer, connections: &Connections) {
+    fn join_replicas(&mut self, cx: &Context<'_>, fencer: &Fencer, connections: &Connections) {
         let Ownership { record, is_shutting_down, is_ping, .. } = &*self;
         let has_joined =
             matches!(cx.state(), State::NotDc | State::PolicyEngine | State::TransitionEngine | State::Idle);
         let cannot_wait = !self.leaving.is_empty() && cx.cib_is_synchronized() && !self.is_taking_over;
         let has_quorum = cx.may_act();
         if record.is_in_sync() {
-            (self.is_taking_over, self.may_be_fenced) = (false, false);
+            self.is_taking_over = false;
         } else if (has_joined || cannot_wait) && has_quorum && record.is_settled() && !is_shutting_down && !is_ping {
-            self.excuse_absent_nodes(cx, watchdog);
+            self.excuse_absent_nodes(cx);
             // The result of a fencing can be lost with the node that asked for it.
             let has_ended = |id: &Name| fencer.history().iter().any(|it| it.id.0 == **id && it.state.is_final());
             if self.record.may_enter() && self.record.own_fencings().all(has_ended) {
@@ -214,17 +213,10 @@ impl Ownership {
     }
 
     /// Accounts for the absent nodes that the coordinator does not fence by configuration ([OW-6]).
-    pub(super) fn excuse_absent_nodes(&mut self, cx: &Context<'_>, watchdog: &Watchdog) {
-        let is_settled = self.record.is_settled();
+    pub(super) fn excuse_absent_nodes(&mut self, cx: &Context<'_>) {
         let unknown: Vec<Name> = self.record.unknown().cloned().collect();
-        let Ownership { is_taking_over, may_be_fenced, .. } = *self;
-        for node in unknown.into_iter().filter(|_| is_settled) {
-            let has_withdrawn = member_id(&node).is_some_and(|id| watchdog.has_withdrawn(cx, id));
-            let limits = self.limits(cx);
-            let starts_nothing = has_withdrawn || limits.in_maintenance.contains(&node);
-            if is_taking_over || !limits.fences_unseen || (may_be_fenced && starts_nothing) {
-                self.record.excuse(node);
-            }
+        if self.record.is_settled() && !unknown.is_empty() && (self.is_taking_over || !self.limits(cx).fences_unseen) {
+            unknown.into_iter().for_each(|node| self.record.excuse(node));
         }
     }
 }

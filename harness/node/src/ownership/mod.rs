@@ -53,8 +53,6 @@ pub(crate) struct Ownership {
     is_ring_changing: bool,
     /// The record was off, and this node has not been an in-sync replica since.
     is_taking_over: bool,
-    /// This node has left the in-sync replicas because it may have survived a fencing.
-    may_be_fenced: bool,
     is_shutting_down: bool,
     /// A node of the type `ping` is never fenced, so it must not become an in-sync replica.
     is_ping: bool,
@@ -121,7 +119,6 @@ impl Ownership {
             leaving: BTreeSet::new(),
             is_ring_changing: false,
             is_taking_over: false,
-            may_be_fenced: false,
             is_shutting_down: false,
             is_ping: false,
             is_disabled: false,
@@ -324,7 +321,7 @@ mod tests {
         let (cx, watchdog, mut ownership) = (node.at(0), Watchdog::new(1, Default::default()), Ownership::new(1, 1));
         let mut runs = |call, task: &str| {
             let operation = Definition::of_connection(None).probe(None, "db");
-            ownership.request_operation(&cx, &watchdog, controller::Operation { call, task: task.into(), ..operation });
+            ownership.request_operation(&cx, controller::Operation { call, task: task.into(), ..operation });
             while ownership.advance(&cx, &watchdog, false) {}
             ownership.outbox.take().iter().any(|output| matches!(output, Output::Execute(_)))
         };

@@ -8,7 +8,6 @@ use crate::cib::has_history;
 use crate::connections::Connections;
 use crate::context::Context;
 use crate::inventory::Definition;
-use crate::watchdog::Watchdog;
 use harness_ownership::{Limit, Name, Operation, Outcome, Refusal, Role, Task};
 use policy_core::coordinator::controller;
 use policy_core::scheduler::model;
@@ -26,7 +25,7 @@ impl Ownership {
     }
 
     /// Runs an operation of the controller once the record allows it.
-    pub(crate) fn request_operation(&mut self, cx: &Context<'_>, watchdog: &Watchdog, asked: controller::Operation) {
+    pub(crate) fn request_operation(&mut self, cx: &Context<'_>, asked: controller::Operation) {
         if asked.interval_ms > 0 || asked.agent.class.as_deref() == Some("stonith") {
             return self.outbox.push(Output::Execute(asked));
         }
@@ -49,7 +48,7 @@ impl Ownership {
         let limit =
             (operation.task != Task::Other).then(|| self.limit(cx, &asked.resource, operation.role())).flatten();
         if limit.is_some() {
-            self.excuse_absent_nodes(cx, watchdog);
+            self.excuse_absent_nodes(cx);
         }
         if takes_parameters(&asked) {
             let instance = (operation.machine.clone(), operation.resource.clone());

@@ -52,8 +52,9 @@ impl Ownership {
         let reason = match &refusal {
             Refusal::TargetAbsent(target) => Membership(format!("{} is not a member", name_of_machine(cx, target))),
             Refusal::Unaccounted(_) => Membership(format!("{} must be fenced first", names.join(", "))),
-            Refusal::QuorumEnds if watchdog.lacks_promised_watchdog(cx) => Membership(
-                "absent nodes rely on a watchdog that this node no longer has. Start them, or restore it".to_owned(),
+            Refusal::QuorumEnds if watchdog.cannot_hold_lease(cx) => Membership(
+                "absent nodes rely on a watchdog, a timeout or quorum settings that this node no longer has. Start them, \
+                or undo the change".to_owned(),
             ),
             Refusal::QuorumEnds => Membership("this node is losing its quorum".to_owned()),
             Refusal::Owned(_) => Claims(names),

@@ -172,7 +172,7 @@ impl Planning {
     fn report(&mut self, cx: &Context<'_>, watchdog: &Watchdog, plan: &mut Plan) {
         let unfenceable = self.unfenceable.run(std::mem::take(&mut plan.devices), &plan.input, &cx.scheduling());
         plan.complaints.extend(unfenceable.iter().map(ToString::to_string));
-        plan.complaints.extend(watchdog.explain_withdrawals(cx, &plan.fencings));
+        plan.complaints.extend(watchdog.explain_unlimited_leases(cx, &plan.fencings));
         // Each complaint is logged when it first appears, not again while it lasts.
         plan.complaints.difference(&self.complaints).for_each(|text| self.outbox.call_attention(text));
         self.complaints = std::mem::take(&mut plan.complaints);

@@ -1,5 +1,6 @@
 //! The ring member of a node, and the requests of its services to it.
 
+pub(crate) mod leases;
 pub(crate) mod waiting;
 
 use crate::event::Order;
@@ -7,10 +8,12 @@ use crate::pacemaker::codec::Group;
 use crate::wire::Stamp;
 use crate::{Event, EventOr, NodeEvent};
 use bytes::Bytes;
+use leases::Leases;
 use std::collections::VecDeque;
 use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
+use totem_core::config::Value;
 use totem_core::groups::{Address, ConnectionId, GroupName};
 use totem_core::link::Lapse;
 use totem_core::member::{self, Busy, GroupChange, LinkIx, Member, Signs};
@@ -20,6 +23,9 @@ use waiting::Waiting;
 
 /// The process group that all nodes of a cluster are in.
 const GROUP: &str = "metronome";
+
+/// The run-time key with the length of this machine's last pause, in milliseconds, by the clock of a peer.
+pub(crate) const PAUSE_KEY: &str = "runtime.totem.last_pause";
 
 /// An outgoing message from the services to their process group.
 #[derive(Clone, Debug)]
@@ -77,6 +83,11 @@ pub enum Wish {
     Prioritise(u32),
     /// Leave the groups of all nodes, and stay in the ring for local programs.
     LeaveGroups,
+    /// Renew the lease of the watchdog. This does not wait behind messages that the ring has not taken.
+    Renew {
+        /// Whether the cluster has a quorum device.
+        has_device: bool,
+    },
 }
 
 /// What the driver has to do for a ring member that is driven on its own, in order.
@@ -122,6 +133,7 @@ pub struct RingMember {
     /// What the member was last told.
     signs: Signs,
     waiting: Waiting,
+    leases: Leases,
 }
 
 /// Pacemaker's group of controllers, with the members that the services were last told of.
@@ -163,6 +175,7 @@ impl RingMember {
             connection: None,
             signs: Signs::default(),
             waiting: Waiting::default(),
+            leases: Leases::default(),
         }
     }
 
@@ -194,6 +207,11 @@ impl RingMember {
     pub fn is_settled(&self) -> bool {
         let status = self.member.status();
         status.ring.state == totem_core::ring::State::Operational && !status.synchronising
+    }
+
+    /// When the last request for the watchdog's lease was sent that a quorum has acknowledged.
+    pub fn lease_renewal(&self) -> Option<Duration> {
+        self.leases.acknowledged()
     }
 
     /// How many votes of members give the services quorum, beside those that a device casts. `None` while that may be
@@ -251,6 +269,9 @@ impl RingMember {
                 member::Output::Quorum(report) => member::Output::Quorum(self.waiting.translate(&self.member, report)),
                 other => other,
             };
+            if !self.leases.passes(&self.member, &output) {
+                continue;
+            }
             // The services must select their protocol before they learn of new members or quorum. Otherwise they could
             // start resources that Pacemaker already runs.
             if matches!(output, member::Output::Group(_) | member::Output::Quorum(_))
@@ -260,8 +281,14 @@ impl RingMember {
                 self.outputs.extend(another.into_iter().chain([EventOr::Output(RingOutput::Tell(output))]));
                 return Some(group_change);
             }
-            if let Some(Lapse::SetBack(_)) = self.member.take_lapse() {
-                self.exit_after_rollback();
+            match self.member.take_lapse() {
+                Some(Lapse::SetBack(_)) => self.exit_after_rollback(),
+                Some(Lapse::Standstill(length)) => {
+                    let length = Value::U64(u64::try_from(length.as_millis()).unwrap_or(u64::MAX));
+                    let key = member::Output::Key(PAUSE_KEY.to_owned(), length);
+                    self.outputs.push_back(EventOr::Output(RingOutput::Tell(key)));
+                }
+                _ => {}
             }
             return Some(EventOr::Output(match output {
                 // A rolled-back member would reuse sequence numbers that it has already sent.
@@ -280,7 +307,8 @@ impl RingMember {
     fn look_for_quorum(&mut self) -> Option<EventOr<RingOutput>> {
         let report =
             (self.waiting.may_change(&self.member) && self.is_settled()).then(|| self.waiting.poll(&self.member));
-        Some(EventOr::Output(RingOutput::Tell(member::Output::Quorum(report??))))
+        let output = member::Output::Quorum(report??);
+        self.leases.passes(&self.member, &output).then_some(EventOr::Output(RingOutput::Tell(output)))
     }
 
     /// Tells the services of a change in one of the two groups that they follow without being members.
@@ -353,6 +381,10 @@ impl RingMember {
                 self.unsent.push_back(outgoing);
                 self.send(reports);
             }
+            Wish::Renew { has_device } => {
+                self.leases.renew(&mut self.member, now, has_device);
+                self.leases.send(&mut self.member);
+            }
             Wish::Leave => self.member.shutdown(now),
             Wish::Heed(mut signs) => {
                 signs.priority = self.signs.priority;
@@ -371,9 +403,9 @@ impl RingMember {
     /// Sends messages that wait, in order, as far as the ring takes them. The rest has to be tried again later: no
     /// output says when the ring has capacity again. Returns whether anything was sent.
     pub(crate) fn send<O>(&mut self, reports: &mut VecDeque<EventOr<O>>) -> bool {
-        let waiting = self.unsent.len();
+        let (waiting, has_renewed) = (self.unsent.len(), self.leases.send(&mut self.member));
         if waiting == 0 {
-            return false;
+            return has_renewed;
         }
         let own = GroupName::new(GROUP).expect("short enough");
         while let Some(Parcel { to, payload }) = self.unsent.front() {
@@ -398,6 +430,6 @@ impl RingMember {
                 }
             }
         }
-        self.unsent.len() < waiting
+        has_renewed || self.unsent.len() < waiting
     }
 }

@@ -48,7 +48,8 @@ pub(super) fn plan_before_departures(
     if is_draining && !staying.is_empty() && planned(Task::Stonith).next().is_none() {
         return Ok((input, plan, Departure { is_delayed: true, warning }));
     }
-    // Replicas that stayed would need a withdrawal, which outlasts their stop and blocks the next start without them.
+    // Replicas that stayed would need an unlimited lease, which outlasts their stop and blocks the next start
+    // without them.
     if let (QuorumPolicy::Demote, Some(all)) =
         (m.options.no_quorum_policy, stored.path(stored.root(), &["configuration", "crm_config"]))
     {

@@ -33,7 +33,7 @@ impl Services {
             }
             controller::Output::Schedule(request) => self.schedule(now, request),
             controller::Output::Execute(operation) => {
-                self.with_ownership(now, |it, cx, watchdog| it.request_operation(cx, watchdog, operation));
+                self.with_ownership(now, |it, cx, _| it.request_operation(cx, operation));
                 // An operation that need not wait reaches its executor before the next output does.
                 self.drain_ownership(now);
             }

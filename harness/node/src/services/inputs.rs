@@ -3,9 +3,10 @@
 use super::Services;
 use crate::metadata_runs::MetadataRuns;
 use crate::pacemaker::codec::Group;
-use crate::ring::waiting;
+use crate::ring::{PAUSE_KEY, leases, waiting};
 use crate::storage::durable::Storage;
 use crate::supervisor::STAY_DOWN;
+use crate::watchdog::Watchdog;
 use crate::{EventOr, Output, RemoteEvent, storage};
 use agents::executor::KillScope;
 use agents::standard::{Exit, RunId};
@@ -186,6 +187,19 @@ impl Services {
                 if self.is_drained() => {}
             Ring::Group(change) if change.group == waiting::group() => {
                 self.watchdog.set_waiting(change.members.iter().map(|process| process.node.0).collect());
+            }
+            // This node has missed the requests before its own join.
+            Ring::Group(change) if change.group == leases::group() => {
+                if change.joined.iter().any(|process| process.node.0 == self.config.id) {
+                    self.with_watchdog(now, Watchdog::restart_waits);
+                }
+            }
+            Ring::Message { group, from, payload, .. } if group == leases::group() => {
+                let sent = leases::request_in(&payload).map_or(Duration::ZERO, |request| request.sent);
+                self.with_watchdog(now, |it, cx| it.handle_request(cx, from.0, sent));
+            }
+            Ring::Key(key, Value::U64(ms)) if key == PAUSE_KEY => {
+                self.with_watchdog(now, |it, cx| it.handle_pause(cx, Duration::from_millis(ms)));
             }
             Ring::PersistRingSequence(sequence) => {
                 self.outputs.extend(storage::ring_steps(sequence).map(Output::Persist).map(EventOr::Output));

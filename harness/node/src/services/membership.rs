@@ -22,7 +22,7 @@ impl Services {
         self.config.totem = totem.clone();
         self.membership.configure(&self.config, self.replica.cib().document());
         self.fencer.set_node_ids(self.names().clone());
-        self.with_watchdog(self.last_pass, Watchdog::update_nodes);
+        self.with_watchdog(self.last_pass, Watchdog::review);
         self.controller.set_nodes(self.config.whole_cluster());
         self.replica.set_nodes(self.config.whole_cluster().len());
         self.update_voters();
@@ -62,13 +62,15 @@ impl Services {
         if let Some(event) = self.membership.handle_configuration(change) {
             return self.emit(event);
         }
+        let (stayed, is_idle) = (change.members.iter().map(|node| node.0), self.machines.is_idle());
+        self.with_watchdog(now, |it, _| it.handle_transition(stayed, is_idle));
         self.ownership.suspend(change.left.iter().map(|node| node.0));
         self.quorum_of_cib(now);
     }
 
     pub(super) fn ring_synchronized(&mut self, now: Duration) {
         let steps = self.membership.handle_synchronized();
-        self.with_watchdog(now, Watchdog::forget_departed);
+        self.with_watchdog(now, Watchdog::handle_decision);
         // Pacemaker's nodes notice nothing, and their coordinator repairs the copies.
         if !self.is_beside_pacemaker() {
             steps.into_iter().for_each(|step| self.regroup(now, step));
@@ -94,7 +96,7 @@ impl Services {
         if changed {
             self.emit(Event::Quorum(quorate));
         }
-        self.with_watchdog(now, Watchdog::forget_departed);
+        self.with_watchdog(now, Watchdog::handle_decision);
         if changed {
             self.fencing.handle_quorum_change(&context!(self, now));
         }
@@ -149,9 +151,8 @@ impl Services {
     pub(super) fn notify_group_change(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
         self.with_watchdog(now, |it, cx| it.handle_group(cx, joined, left));
         if !joined.is_empty() {
-            // The promises go out before any answer to a fencer, so that every fencing operation has seen those of a
-            // quorum.
-            self.drain_promises(now);
+            // Release 0.6.0 relies on getting the declarations before any answer to its fencer.
+            self.drain_declarations(now);
         }
         self.repeat_shutdown_request(joined);
         self.with_machines(now, |it, cx, claims| it.cancel_announcements(cx, claims, left));

@@ -3,6 +3,7 @@
 use super::Services;
 use crate::fencing::Fencing;
 use crate::pacemaker::codec::Group;
+use crate::ring::leases;
 use crate::wire::{Confirmation, Envelope, Message, Orders, Stamp, Unread};
 use crate::{Event, Order, Readings};
 use agents::fencer;
@@ -36,7 +37,8 @@ impl Services {
     /// are.
     pub(super) fn is_for_another_node(&mut self, output: &member::Output) -> bool {
         let member::Output::Message { group, from, ring, seq, payload, .. } = output else { return false };
-        let header = Message::order_header(payload).filter(|_| Group::named(group).is_none());
+        let header =
+            Message::order_header(payload).filter(|_| Group::named(group).is_none() && *group != leases::group());
         let Some((stamp, to)) = header.filter(|&(_, to)| to != self.config.id) else { return false };
         self.note_delivery(from.0, *ring, *seq, Some(stamp));
         // Even a skipped message shows that its sender has survived a fencing operation.
@@ -84,7 +86,7 @@ impl Services {
             }
             Ok(Message::Watchdogs(message)) => {
                 self.with_watchdog(now, |it, cx| it.handle_message(cx, from, message));
-                self.drain_promises(now);
+                self.drain_declarations(now);
             }
             Err(unread) => self.log_unreadable(from, unread),
         }

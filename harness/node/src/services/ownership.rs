@@ -35,13 +35,13 @@ impl Services {
             Output::Probe { remote, claimed, refused } => self.with_machines(now, |it, cx, claims| {
                 it.probe_disputed(cx, claims, remote.as_deref(), &claimed, &refused)
             }),
-            Output::ConfirmedOff(id) => self.with_watchdog(now, |it, cx| it.end_withdrawal(cx, id)),
+            Output::ConfirmedOff(id) => self.with_watchdog(now, |it, cx| it.end_unlimited_lease(cx, id)),
         }
     }
 
     /// Carries out the outputs of the record. Returns whether there were any.
     pub(super) fn drain_ownership(&mut self, now: Duration) -> bool {
-        self.ownership.review(&context!(self, now), &self.watchdog, &self.fencer, &self.connections);
+        self.ownership.review(&context!(self, now), &self.fencer, &self.connections);
         self.route_ownership(now);
         let (mut busy, is_leaving) = (false, self.shutdown.is_leaving());
         while self.with_ownership(now, |it, cx, watchdog| it.advance(cx, watchdog, is_leaving)) {

@@ -46,7 +46,7 @@ impl Services {
         busy |= self.with_machines(now, Machines::review_entries);
         busy |= self.probe_connections(now);
         busy |= self.review_scores(now);
-        busy |= self.update_promises(now);
+        busy |= self.update_leases(now);
         busy |= self.with_planning(now, |it, cx, _| it.plan_delayed_shutdowns(cx));
         busy |= self.update_priority(now);
         busy | self.advance_shutdown(now)

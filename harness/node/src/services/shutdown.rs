@@ -81,7 +81,8 @@ impl Services {
             return Some(Hindrance::Probes);
         }
         let is_allowed = self.with_watchdog_here(now, Watchdog::allows_shutdown);
-        (!is_allowed).then(|| Hindrance::Watchdog { can_withdraw: self.watchdog.can_withdraw(&self.context(now)) })
+        (!is_allowed)
+            .then(|| Hindrance::Watchdog { can_extend_lease: self.watchdog.can_extend_lease(&self.context(now)) })
     }
 
     pub(super) fn begin_forced_stop(&mut self, now: Duration) {

@@ -52,7 +52,9 @@ impl Services {
         let options = executor::Options { epoch_at_origin: epoch.as_secs(), ..executor::Options::default() };
         let fencing =
             fencer::Options { epoch_at_origin: epoch.as_secs(), ..fencer::Options::new(&config.name, config.seed) };
-        let promises = stored.file(storage::PROMISES_FILE);
+        let leases = stored.file::<harness_ownership::leases::Stored>(storage::LEASES_FILE);
+        let table = stored.file(storage::DECLARATIONS_FILE);
+        let declarations = leases.clone().unwrap_or_default().merged(&table.clone().unwrap_or_default());
         let mut services = Services {
             controller: Controller::new(config.identity(), now),
             attributes: Attributes::new(config.id, &config.name, Duration::ZERO, now),
@@ -82,7 +84,7 @@ impl Services {
             planning: Planning::new(&config),
             news: None,
             alert_sentences: Default::default(),
-            watchdog: Watchdog::new(config.id, promises.clone().unwrap_or_default()),
+            watchdog: Watchdog::new(config.id, declarations),
             machines: Machines::default(),
             link: Link::default(),
             ownership: Ownership::new(config.id, config.seed),
@@ -104,7 +106,8 @@ impl Services {
         services.fencer.set_node_ids(services.names().clone());
         services.controller.set_nodes(services.config.whole_cluster());
         services.update_voters();
-        promises.err().into_iter().chain(stored.complaints()).for_each(|error| services.call_attention(error));
+        let damaged = leases.err().into_iter().chain(table.err());
+        damaged.chain(stored.complaints()).for_each(|error| services.call_attention(error));
         for finding in findings {
             services.emit(storage::event_of(&finding));
         }
@@ -114,7 +117,7 @@ impl Services {
             services.call_attention(text);
         }
         services.controller.handle_cib(now, services.replica.cib().document(), &[], None);
-        services.with_watchdog(now, Watchdog::assume_stored_promise);
+        services.with_watchdog(now, Watchdog::assume_stored_attribute);
         services.configure_fencer(now);
         services.with_ownership(now, Ownership::configure);
         services.update_ownership_support();

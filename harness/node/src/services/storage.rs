@@ -22,7 +22,7 @@ impl Services {
             Output::Persist(step) => self.output(crate::Output::Persist(step)),
             Output::Release(output) => self.take_replica(now, output),
             Output::Unstored(id) => self.requests.durability().handle_unstored(id),
-            Output::PromisesStored(promises) => self.watchdog.handle_stored(promises),
+            Output::LeasesStored(stored) => self.watchdog.handle_stored(stored),
             Output::Announce(request) => self.announce_attribute(now, request),
             Output::Health { has_failed, others_store } => self.controller.handle_disk(now, has_failed, others_store),
         }

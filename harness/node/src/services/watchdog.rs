@@ -4,10 +4,10 @@ use super::Services;
 use crate::context::Context;
 use crate::ownership::Ownership;
 use crate::request::Writer;
-use crate::storage::PROMISES_FILE;
+use crate::storage::{DECLARATIONS_FILE, LEASES_FILE};
 use crate::supervisor::STAY_DOWN;
 use crate::watchdog::{Local, Output, Watchdog};
-use crate::wire;
+use crate::{Wish, wire};
 use policy_core::display::report::WATCHDOG_INEFFECTIVE;
 use std::time::Duration;
 
@@ -41,8 +41,11 @@ impl Services {
     fn on_watchdog(&mut self, now: Duration, output: Output) {
         match output {
             Output::Send(message) => self.send_message(&wire::Message::Watchdogs(message)),
-            Output::Store(promises) => {
-                self.store_file(PROMISES_FILE, &promises);
+            Output::Renew { .. } if self.outgoing.is_held() => {}
+            Output::Renew { has_device } => self.outgoing.push(Wish::Renew { has_device }),
+            Output::Store(stored) => {
+                self.store_file(DECLARATIONS_FILE, &stored.table);
+                self.store_file(LEASES_FILE, &stored);
                 self.with_watchdog(now, Watchdog::review);
                 self.with_ownership(now, Ownership::update_nodes);
             }
@@ -54,21 +57,26 @@ impl Services {
                 }
             }
             Output::Nodes(names) => self.fencer.set_watchdog_nodes(names),
-            Output::Wait(wait) => self.fencer.set_watchdog(now, wait),
-            Output::RestartWaits => self.fencer.restart_watchdog_waits(),
+            Output::Wait { time, has_leases } => {
+                self.fencer.set_watchdog_leases(now, has_leases);
+                self.fencer.set_watchdog(now, time);
+            }
+            Output::EndWait { operation, is_reset } => self.fencer.end_lease_wait(now, &operation, is_reset),
+            Output::Reset => self.reset_machine("it was paused for longer than the lease of its watchdog"),
             Output::Shutdown => self.controller.shutdown(now),
             Output::BeginForcedStop => self.begin_forced_stop(now),
             Output::ForgetForcedStop => self.forced_stop = Default::default(),
         }
     }
 
-    /// Makes the declaration that is due, and answers departures. Returns whether there were any outputs.
-    pub(super) fn update_promises(&mut self, now: Duration) -> bool {
+    /// Renews and declares the lease, ends waits, and answers departures. Returns whether there were any outputs.
+    pub(super) fn update_leases(&mut self, now: Duration) -> bool {
+        let busy = self.watchdog.follow_waits(&context!(self, now), &self.fencer);
         self.with_watchdog_here(now, Watchdog::declare);
-        self.drain_promises(now) | self.with_watchdog_here(now, Watchdog::prepare_for_departures)
+        busy | self.drain_declarations(now) | self.with_watchdog_here(now, Watchdog::prepare_for_departures)
     }
 
-    pub(super) fn drain_promises(&mut self, now: Duration) -> bool {
+    pub(super) fn drain_declarations(&mut self, now: Duration) -> bool {
         let mut busy = false;
         while self.with_watchdog(now, Watchdog::advance) {
             busy = true;
@@ -81,14 +89,20 @@ impl Services {
         self.watchdog.may_leave(&self.last_context(), self.machines.is_idle())
     }
 
-    /// Takes [`RingMember::is_settled`](crate::RingMember::is_settled). With watchdog fencing, a driver that runs the
-    /// two apart calls this before [`handle_timeout`](Self::handle_timeout) and [`may_go_on`](Self::may_go_on).
-    pub fn handle_ring_state(&mut self, now: Duration, settled: bool) {
+    /// Takes [`RingMember::is_settled`](crate::RingMember::is_settled) and
+    /// [`RingMember::lease_renewal`](crate::RingMember::lease_renewal). With watchdog fencing, a driver that runs the
+    /// two apart calls this before [`handle_timeout`](Self::handle_timeout) and [`feed_until`](Self::feed_until).
+    pub fn handle_ring_state(&mut self, now: Duration, settled: bool, renewal: Option<Duration>) {
         self.fencer.set_peers_settled(settled);
-        self.watchdog.handle_ring_state(&context!(self, now), settled);
+        match self.is_drained() {
+            // It runs nothing, or has an unlimited lease. Programs such as DLM still rely on a ring that works.
+            true if settled => self.watchdog.handle_acknowledged(&context!(self, now), Some(now)),
+            true => {}
+            false => self.watchdog.handle_acknowledged(&context!(self, now), renewal),
+        }
     }
 
-    /// Nothing resets this machine any more, so the node withdraws its promise.
+    /// Nothing resets this machine any more, so the node asks for an unlimited lease.
     pub fn handle_watchdog_lost(&mut self, now: Duration) {
         self.handle_watchdog(now, None);
     }
@@ -101,21 +115,19 @@ impl Services {
         self.pump(now);
     }
 
-    /// Whether to feed this machine's watchdog. False if the others may count it as reset.
+    /// Until when this machine's watchdog may be fed: the end of its lease, or [`Duration::MAX`] if it needs none. A
+    /// [`Feeder`](crate::feeder::Feeder) compares that with the clock.
     ///
-    /// Without quorum only an idle node goes on, and only if it has not lost its cluster: it waits for its first
-    /// quorum, or the others have shut down. One that was cut off may still receive a live migration. An idle node that
-    /// has shut down also goes on while no ring forms, as when all nodes leave at once.
-    #[doc(alias = "may_feed_watchdog")]
-    pub fn may_go_on(&self) -> bool {
-        // Programs that still use the ring, such as DLM, rely on its lease.
+    /// An idle node needs none while it waits for its first lease or leaves, and after the others have shut down. One
+    /// that was cut off does, because it may still receive a live migration.
+    pub fn feed_until(&self) -> Duration {
         let is_leaving = self.shutdown.is_leaving() && !self.shutdown.is_drained();
-        self.watchdog.may_feed(self.is_quorate(), self.machines.is_idle(), is_leaving)
+        self.watchdog.feed_until(&self.last_context(), self.machines.is_idle(), is_leaving)
     }
 
     /// Whether a node that ends with this exit code may stop its watchdog.
     pub fn may_disarm_watchdog(&self, code: u8) -> bool {
-        code == 0 && self.may_go_on() && self.may_leave()
+        code == 0 && self.last_pass < self.feed_until() && self.may_leave()
     }
 
     /// If the driver only ends the node, its supervisor stops the resources, and its watchdog resets the machine.

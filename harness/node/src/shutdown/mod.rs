@@ -1,4 +1,4 @@
-//! The steps of a clean shutdown, before and after the controller's part in it ([OW-10.3]).
+//! The steps of a clean shutdown, before and after the controller's part in it ([OW-10.4]).
 
 mod forced_stop;
 
@@ -47,7 +47,7 @@ pub(crate) enum Hindrance {
     /// Inherited resources have to be probed first.
     Probes,
     /// Unmanaged resources would stay on a machine that counts as reset.
-    Watchdog { can_withdraw: bool },
+    Watchdog { can_extend_lease: bool },
 }
 
 /// What the steps of a shutdown wait for.
@@ -186,7 +186,7 @@ impl Shutdown {
 
     fn may_begin(&mut self, cx: &Context<'_>, conditions: Conditions) -> bool {
         if let (
-            Some(Hindrance::Watchdog { can_withdraw: false }),
+            Some(Hindrance::Watchdog { can_extend_lease: false }),
             Phase::Waiting { is_logged: is_logged @ false, .. },
         ) = (conditions.hindrance, &mut self.phase)
         {

@@ -8,7 +8,7 @@ use crate::storage::disk_health::DiskHealth;
 use crate::{Persist, storage};
 use cib_core::cib::Code;
 use cib_core::replica;
-use harness_ownership::watchdogs::Promises;
+use harness_ownership::leases;
 use policy_core::coordinator::attributes;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -61,8 +61,8 @@ pub(crate) enum Output {
     Release(replica::Output),
     /// The reply that is released next is about a change that this disk lacks.
     Unstored(replica::RequestId),
-    /// These promises of watchdogs are durable.
-    PromisesStored(Promises),
+    /// These declarations of leases are durable.
+    LeasesStored(leases::Stored),
     /// Send this at once: the outputs that follow rely on it.
     Announce(attributes::Request),
     /// For the controller, which gives up its role if its disk has failed and another has not.
@@ -419,8 +419,8 @@ impl Storage {
     }
 
     fn note_stored_file(&mut self, name: &str, content: &str) {
-        if name == storage::PROMISES_FILE {
-            self.outbox.push(Output::PromisesStored(serde_json::from_str(content).expect("written by `store_file`")));
+        if name == storage::LEASES_FILE {
+            self.outbox.push(Output::LeasesStored(serde_json::from_str(content).expect("written by `store_file`")));
         }
     }
 

@@ -18,9 +18,11 @@ const RING_FILE: &str = "ringid";
 const TRACKING_FILE: &str = "ev_tracking";
 /// Name of the file that holds the message format that the cluster was confirmed for.
 const FORMAT_FILE: &str = "format";
-/// Name of the file that holds the promises of all watchdogs, in JSON. Every release ignores unknown files with the
+/// Name of the file that holds the leases of all watchdogs, in JSON. Every release ignores unknown files with the
 /// prefix of [`RING_FILE`], and would take any other for a CIB.
-pub(crate) const PROMISES_FILE: &str = "ringid.watchdogs";
+pub(crate) const LEASES_FILE: &str = "ringid.leases";
+/// The part of that which release 0.6.0 reads and writes.
+pub(crate) const DECLARATIONS_FILE: &str = "ringid.watchdogs";
 /// The same for the inventory of an embedded node.
 pub(crate) const INVENTORY_FILE: &str = "ringid.inventory";
 /// The members of an embedded node's cluster, once they have changed.
@@ -54,7 +56,8 @@ impl Stored {
                 stored.tracked_votes = stored.number(name, &content).unwrap_or(0);
             } else if name == FORMAT_FILE {
                 stored.format = stored.number(name, &content);
-            } else if [PROMISES_FILE, INVENTORY_FILE, MEMBERS_FILE, STORAGE_NAME_FILE].contains(&name) {
+            } else if [LEASES_FILE, DECLARATIONS_FILE, INVENTORY_FILE, MEMBERS_FILE, STORAGE_NAME_FILE].contains(&name)
+            {
                 stored.json.insert(name.to_owned(), content);
             } else if !holds_number(name) {
                 stored.files.push(CibFile { name: name.to_owned(), content, changed });

@@ -1,19 +1,23 @@
 //! Watchdog fencing [CT-9.8].
 //!
-//! With `stonith-watchdog-timeout`, a lost node counts as reset by its own watchdog after that time. That is true only
-//! of nodes that feed a watchdog, know of the setting, and stop feeding when they have lost their cluster. So each such
-//! node [promises] it, and only nodes that have promised are assumed to be reset.
+//! With `stonith-watchdog-timeout`, a lost node counts as reset by its own watchdog once its [lease] has ended. That is
+//! true only of nodes that have declared one, so [only they count](reliance). A node that leaves resources running
+//! needs an unlimited lease [first](departures). [`harness_ownership::leases`] has the rules that are model-checked.
 
-mod promises;
+mod departures;
+mod lease;
 mod reliance;
 
 use crate::context::Context;
 use crate::inventory::Inventory;
 use crate::outbox::Outbox;
 use crate::wire;
-use harness_ownership::watchdogs::{Promises, Watchdogs};
+use agents::fencer::OperationId;
+use departures::Unmanaged;
+use harness_ownership::leases::{Declarations, Stored, Waits};
+use lease::Lease;
 use policy_core::coordinator::controller::{CibWrite, NodeId};
-use promises::Unmanaged;
+use reliance::Wait;
 pub(crate) use reliance::{check_for_remote, is_relied_on};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -22,29 +26,27 @@ use totem_core::ring::Notice;
 /// This node's watchdog, and what the cluster may assume of the others'.
 #[derive(Clone, Debug)]
 pub(crate) struct Watchdog {
-    promises: Watchdogs,
-    /// When the current membership change began.
-    forming_since: Option<Duration>,
-    /// That has taken so long that the others may have formed one without this node.
-    quorum_expired: bool,
-    /// In the last membership change, a member has gone without saying so.
-    lost_member: bool,
-    /// This node has lost its quorum that way, or its last process has died: the others may count it as reset.
-    is_lost: bool,
-    /// The seconds that it can promise under the present configuration.
-    offer: Option<u64>,
+    declarations: Declarations,
+    lease: Lease,
+    waits: Waits,
+    /// `stonith-watchdog-timeout` is set.
+    is_relied_on: bool,
+    /// No other partition can have quorum together with this one, or only for a known time.
+    is_quorum_exclusive: bool,
+    /// Whether its own watchdog may count under the present configuration.
+    can_count: bool,
     departures: Departures,
     /// What was reported last, so as not to repeat it.
     refusal: Option<String>,
     /// What the quorum device has learnt of its arbiter.
     arbiter_has_leases: Option<bool>,
-    /// The promise that is being written, and the epoch then. A write may be lost, so it is repeated in the next epoch.
-    promise: Option<(i64, Option<String>)>,
-    /// The absent nodes whose withdrawals a confirmation has ended, until the CIB shows that. Each has the epoch of the
-    /// last attempt to write it.
+    /// The attribute that is being written, and the epoch then. A write may be lost, so it is repeated in the next one.
+    attribute: Option<(i64, Option<String>)>,
+    /// The absent nodes whose unlimited leases a confirmation has ended, until the CIB shows that. Each has the epoch
+    /// of the last attempt to write it.
     confirmed: BTreeMap<u32, Option<i64>>,
-    /// The nodes that have promised to be reset within the configured wait.
-    promised: BTreeSet<String>,
+    /// The nodes with limited leases, by their names.
+    limited: BTreeMap<String, Wait>,
     /// Those of them that the current node list lacks.
     unlisted: BTreeSet<String>,
     /// The nodes that have been in this process's node list.
@@ -66,7 +68,7 @@ struct Departures {
     waiting: BTreeSet<NodeId>,
     /// As of this number of changes of the CIB.
     unmanaged: Option<(u64, Unmanaged)>,
-    /// While a departure waits for this node's withdrawal: when it gives that up.
+    /// While a departure waits for this node's unlimited lease: when it gives that up.
     deadline: Option<Duration>,
     /// A fencing of this node has failed while it shuts down. The coordinator does not let it go.
     is_fencing_target: bool,
@@ -95,18 +97,30 @@ pub(crate) enum StopProgress {
 #[derive(Clone, Debug)]
 pub(crate) enum Output {
     Send(wire::watchdogs::Message),
-    /// The promises have changed. Call [`Watchdog::handle_stored`] when they are durable.
-    Store(Promises),
-    /// Copy a promise to the CIB.
+    /// Ask the ring to renew the lease.
+    Renew {
+        has_device: bool,
+    },
+    /// The declarations have changed. Call [`Watchdog::handle_stored`] when they are durable.
+    Store(Stored),
+    /// Show a declaration in the CIB.
     Write(CibWrite),
     /// Why no watchdog counts as fencing, if that is so.
     Ineffective(Option<String>),
     /// For the fencer: the nodes that count as reset when they are lost.
     Nodes(BTreeSet<String>),
-    /// For the fencer: after what time they do.
-    Wait(Option<Duration>),
-    /// For the fencer: that time begins anew.
-    RestartWaits,
+    /// For the fencer: after what time they do, and whether [`Output::EndWait`] tells it that instead of its clock.
+    Wait {
+        time: Option<Duration>,
+        has_leases: bool,
+    },
+    /// For the fencer: the target of this operation has been reset, or can no longer be known to be.
+    EndWait {
+        operation: OperationId,
+        is_reset: bool,
+    },
+    /// This machine may have outlived its fencing.
+    Reset,
     /// This node has to leave the cluster.
     Shutdown,
     /// Stop all resources without the coordinator.
@@ -116,20 +130,20 @@ pub(crate) enum Output {
 }
 
 impl Watchdog {
-    pub(crate) fn new(id: NodeId, stored: Promises) -> Self {
+    pub(crate) fn new(id: NodeId, stored: Stored) -> Self {
         Watchdog {
-            promises: Watchdogs::new(id, stored),
-            forming_since: None,
-            quorum_expired: false,
-            lost_member: false,
-            is_lost: false,
-            offer: None,
+            declarations: Declarations::new(id, stored),
+            lease: Lease::default(),
+            waits: Waits::default(),
+            is_relied_on: false,
+            is_quorum_exclusive: false,
+            can_count: false,
             departures: Departures::default(),
             refusal: None,
             arbiter_has_leases: None,
-            promise: None,
+            attribute: None,
             confirmed: BTreeMap::new(),
-            promised: BTreeSet::new(),
+            limited: BTreeMap::new(),
             unlisted: BTreeSet::new(),
             listed: BTreeSet::new(),
             outbox: Outbox::default(),
@@ -141,49 +155,25 @@ impl Watchdog {
     }
 
     pub(crate) fn poll_timeout(&self) -> Option<Duration> {
-        self.departures.deadline
+        self.departures.deadline.into_iter().chain(self.lease.next_request).min()
     }
 
-    /// Takes over from an earlier process, which may have died while it was bound by a promise.
+    /// Takes over from an earlier process, which may have died while it was bound by a lease.
     pub(crate) fn inherit(&mut self, was_bound: bool, has_resources: bool) {
-        self.promises.inherit(was_bound, has_resources);
-        self.is_lost |= was_bound;
+        self.declarations.inherit(was_bound, has_resources);
+        self.lease.is_lost |= was_bound;
     }
 
-    pub(crate) fn handle_stored(&mut self, promises: Promises) {
-        self.promises.handle_stored(promises);
+    pub(crate) fn handle_stored(&mut self, stored: Stored) {
+        self.declarations.handle_stored(stored);
     }
 
     pub(crate) fn handle_notice(&mut self, notice: &Notice) {
         match notice {
-            Notice::Membership { .. } => self.lost_member = false,
-            Notice::NoLeaveMessage(_) => self.lost_member = true,
+            Notice::Membership { .. } => self.lease.lost_member = false,
+            Notice::NoLeaveMessage(_) => self.lease.lost_member = true,
             _ => {}
         }
-    }
-
-    /// Quorum was gained or lost.
-    pub(crate) fn handle_quorum_change(&mut self, cx: &Context<'_>) {
-        self.is_lost = !cx.is_quorate() && self.lost_member;
-        self.review(cx);
-    }
-
-    /// A quorum device has cast its first vote, or has met another kind of arbiter.
-    pub(crate) fn handle_arbiter(&mut self, cx: &Context<'_>, has_leases: bool) {
-        self.arbiter_has_leases = Some(has_leases);
-        self.review(cx);
-        if !has_leases {
-            // Between two connections such an arbiter may have given the vote to a lost node, while this one kept its
-            // quorum. So the time that has been waited for that node's watchdog proves nothing.
-            self.outbox.push(Output::RestartWaits);
-        }
-    }
-
-    pub(crate) fn handle_ring_state(&mut self, cx: &Context<'_>, settled: bool) {
-        // Keep the earliest time: a ring that fails to form repeatedly must not renew the quorum lease.
-        self.forming_since = (!settled).then(|| self.forming_since.unwrap_or(cx.now));
-        let has_expired = |(since, timeout)| cx.now >= since + reliance::quorum_lease(cx, timeout);
-        self.quorum_expired = self.forming_since.zip(cx.config.watchdog).is_some_and(has_expired);
     }
 
     pub(crate) fn set_needed_votes(&mut self, votes: u32) {
@@ -198,44 +188,22 @@ impl Watchdog {
     /// Members that speak Pacemaker's protocol declare nothing, so their earlier declarations no longer count.
     pub(crate) fn note_pacemaker_peers(&mut self, cx: &Context<'_>) {
         for &id in cx.group().iter().filter(|&&id| cx.is_beside_pacemaker() && id != cx.config.id) {
-            self.promises.note_pacemaker(id);
+            self.declarations.note_pacemaker(id);
         }
     }
 
     /// Whether the others may count this machine as reset when it is lost.
     pub(crate) fn is_bound(&self) -> bool {
-        self.promises.is_bound()
+        self.declarations.is_bound()
     }
 
-    /// Whether a node has withdrawn in a message, whatever the CIB says.
-    pub(crate) fn has_declared_withdrawal(&self, id: NodeId) -> bool {
-        self.promises.has_withdrawn(id)
+    /// Whether a node has asked for an unlimited lease, whatever the CIB says.
+    pub(crate) fn has_unlimited_lease(&self, id: NodeId) -> bool {
+        self.declarations.is_unlimited(id)
     }
 
     /// Whether the departure of this node still waits for a member.
     pub(crate) fn awaits_members(&self) -> bool {
         !self.departures.awaited.is_empty()
-    }
-
-    /// Whether to feed the watchdog: see [`may_go_on`](crate::Services::may_go_on).
-    pub(crate) fn may_feed(&self, quorate: bool, is_idle: bool, is_leaving: bool) -> bool {
-        debug_assert!(!self.quorum_expired || self.forming_since.is_some(), "a settled ring renews the lease");
-        let starts_nothing = (!quorate || is_leaving) && !self.is_lost;
-        (quorate && !self.quorum_expired) || self.promises.may_leave(starts_nothing && is_idle)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{Output, Watchdog};
-    use crate::context::Fixture;
-
-    #[test]
-    fn only_a_new_connection_to_an_arbiter_without_leases_restarts_the_wait() {
-        for has_leases in [true, false] {
-            let mut watchdog = Watchdog::new(1, Default::default());
-            watchdog.handle_arbiter(&Fixture::new(2, "").at(0), has_leases);
-            assert_eq!(matches!(watchdog.outbox().take().last(), Some(Output::RestartWaits)), !has_leases);
-        }
     }
 }

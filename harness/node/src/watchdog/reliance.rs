@@ -1,20 +1,30 @@
-//! Decides whose watchdogs count as fencing and after what time, and keeps the copies of promises in the CIB.
+//! Decides whose watchdogs count as fencing and when a wait for one is over ([OW-10.3]), and shows that in the CIB.
 
 use super::{Output, Watchdog};
 use crate::cib::{WATCHDOG_OPTION, configured_members, node_attribute, node_attributes};
 use crate::context::Context;
 use agents::fencer::Fencer;
 use cib_core::rules::parse_milliseconds;
-use harness_ownership::watchdogs::Promise;
-use std::collections::BTreeSet;
+use harness_ownership::leases::{Declaration, RENEWAL_INTERVAL, ResetTime, Waits};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use totem_core::config::{Overlap, Voting};
 
-/// The node attribute with a copy of a node's promise, in seconds. A stored CIB may have the only one.
-const PROMISE: &str = "watchdog";
+/// The node attribute that shows a node's declaration: [`ResetTime::seconds`].
+const ATTRIBUTE: &str = "watchdog";
 
-/// Its value while the promise is withdrawn.
+/// Its value while the lease is unlimited.
 const STOPPED: &str = "stopped";
+
+/// How long to wait for the reset of a node.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Wait {
+    node: u32,
+    /// From the last request that it can have had acknowledged.
+    after_request: Duration,
+    /// From the beginning of its fencing.
+    after_fencing: Duration,
+}
 
 /// What the option says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,11 +38,56 @@ enum Setting {
 impl Watchdog {
     /// For how long a lost node may have quorum beside this one.
     fn overlap(&self, cx: &Context<'_>, has_leases: bool) -> Overlap {
-        let is_older = |(id, name)| {
-            matches!(self.promises.promise_of(id), None | Some(Promise::InCib)) && promise_in_cib(cx, name).is_some()
-        };
-        let has_older_nodes = cx.config.totem.quorum.device.is_some() && configured_members(cx.cib()).any(is_older);
-        cx.config.totem.quorum_overlap(Voting { has_leases, has_older_nodes })
+        cx.config.totem.quorum_overlap(Voting { has_leases, ..Voting::CURRENT })
+    }
+
+    /// Whether the members have quorum only by a device or a tie breaker, which may have favoured absent nodes before.
+    fn is_tied(&self, cx: &Context<'_>) -> bool {
+        !self.declarations.votes().are_in_every_quorum(&cx.group().iter().copied().collect())
+    }
+
+    pub(super) fn restart_waits_if_tied(&mut self, cx: &Context<'_>) {
+        if self.is_tied(cx) {
+            self.restart_waits(cx);
+        }
+    }
+
+    /// Absent nodes may have had requests acknowledged until now, which this one has not received.
+    pub(crate) fn restart_waits(&mut self, cx: &Context<'_>) {
+        self.waits.handle_time(cx.now);
+        self.waits.restart();
+    }
+
+    /// A quorum device has cast its first vote, or has met another kind of arbiter.
+    pub(crate) fn handle_arbiter(&mut self, cx: &Context<'_>, has_leases: bool) {
+        self.arbiter_has_leases = Some(has_leases);
+        self.review(cx);
+        if !has_leases {
+            // Between two connections such an arbiter may have given the vote to a lost node, while this one kept its
+            // quorum.
+            self.restart_waits(cx);
+        }
+    }
+
+    /// Ends the fencer's waits that are over, and renews the lease. Returns whether it has done anything.
+    pub(crate) fn follow_waits(&mut self, cx: &Context<'_>, fencer: &Fencer) -> bool {
+        self.waits.handle_time(cx.now);
+        let (mut has_ended, mut ends) = (false, Vec::new());
+        for (operation, target, began) in fencer.lease_waits() {
+            let wait = self.limited.iter().find(|(name, _)| name.eq_ignore_ascii_case(target)).map(|(_, wait)| *wait);
+            if wait.is_some_and(|wait| cx.group().contains(&wait.node)) {
+                continue;
+            }
+            let end =
+                wait.map(|it| self.waits.end(it.node, it.after_request).max(began.saturating_add(it.after_fencing)));
+            if end.is_none_or(|end| self.waits.has_passed(end)) {
+                has_ended = true;
+                self.outbox.push(Output::EndWait { operation: operation.clone(), is_reset: end.is_some() });
+            } else {
+                ends.extend(end);
+            }
+        }
+        self.renew(cx, &ends) || has_ended
     }
 
     /// Tells the administrator if no watchdog counts as fencing, because a lost node may keep its quorum.
@@ -47,23 +102,27 @@ impl Watchdog {
         self.outbox.push(Output::Ineffective(text));
     }
 
-    /// Tells the fencer which nodes count as reset and when, writes this node's own promise, and warns if the setting
+    /// Tells the fencer which nodes count as reset and when, shows this node's declaration, and warns if the setting
     /// cannot work.
     pub(crate) fn review(&mut self, cx: &Context<'_>) {
         let (setting, text) = watchdog_setting(cx);
         let text = text.to_owned();
+        self.declarations.set_votes(cx.config.votes());
+        self.configure_lease(cx);
         self.report_overlap(cx, setting);
+        self.is_relied_on = setting != Setting::Off;
         // Beside Pacemaker a refusal ends this node, and only Pacemaker's guarantees hold.
-        let is_futile = !cx.is_beside_pacemaker() && matches!(self.overlap(cx, true), Overlap::Unbounded { .. });
-        let refusal = match (setting, own_promise(cx)) {
+        self.is_quorum_exclusive =
+            cx.is_beside_pacemaker() || !matches!(self.overlap(cx, true), Overlap::Unbounded { .. });
+        let refusal = match (setting, least_setting(cx)) {
             (Setting::Off, _) => None,
             _ if cx.config.totem.quorum.two_node && !cx.config.totem.quorum.auto_tie_breaker => {
                 Some("with `two_node` both nodes keep running in a split network".to_owned())
             }
-            _ if is_futile => Some("it may keep its quorum in a split network".to_owned()),
+            _ if !self.is_quorum_exclusive => Some("it may keep its quorum in a split network".to_owned()),
             (_, None) => Some("this node has no active watchdog".to_owned()),
-            (Setting::Wait(wait), Some(promise)) if wait < promise => {
-                Some(format!("the watchdog of this node needs at least {} s", promise.as_secs()))
+            (Setting::Wait(wait), Some(least)) if wait < least => {
+                Some(format!("the watchdog of this node needs at least {} s", least.as_secs()))
             }
             _ => None,
         };
@@ -80,54 +139,65 @@ impl Watchdog {
             refusal.iter().for_each(|text| self.outbox.call_attention(text));
             self.refusal.clone_from(&refusal);
         }
-        let promise = own_promise(cx).filter(|_| setting != Setting::Off && refusal.is_none());
-        self.offer = promise.map(|promise| promise.as_secs());
-        self.copy_promise(cx);
-        self.copy_confirmed_promises(cx);
-        let promised = self.promised(cx);
+        self.can_count = self.is_relied_on && refusal.is_none();
+        self.show_declaration(cx);
+        self.show_confirmations(cx);
+        self.limited = self.limited_leases(cx, setting);
+        self.update_nodes(cx);
+        let time = self.limited.values().map(|wait| wait.after_request).max();
+        let time = time.or(if let Setting::Wait(least) = setting { Some(least) } else { None });
+        self.outbox.push(Output::Wait { time: time.filter(|_| cx.is_quorate()), has_leases: true });
+    }
+
+    /// The waits for the nodes that count as reset when they are lost.
+    fn limited_leases(&self, cx: &Context<'_>, setting: Setting) -> BTreeMap<String, Wait> {
         let overlap = match self.overlap(cx, self.arbiter_has_leases == Some(true)) {
             Overlap::None => Some(Duration::ZERO),
             Overlap::Bounded(time) => Some(time),
             Overlap::Unbounded { .. } => None,
         };
-        let wait = match setting {
-            Setting::Off => None,
-            // Only a node without quorum stops feeding. If this side lacks quorum, or both sides can have it, the lost
-            // node may still be running.
-            _ if overlap.is_none() || !cx.is_quorate() => None,
-            Setting::Wait(wait) => Some(wait),
-            Setting::Automatic => promised.iter().map(|(_, promise)| *promise).max(),
+        // If this side lacks quorum, or both sides can have it, the lost node may go on renewing its lease.
+        let Some(overlap) = overlap.filter(|_| setting != Setting::Off && cx.is_quorate()) else {
+            return BTreeMap::new();
         };
-        // A node that needs longer than the configured wait could still be running when that ends.
-        let within = |promise: Duration| wait.is_some_and(|wait| promise <= wait);
-        let longest = promised.iter().map(|(_, promise)| *promise).filter(|promise| within(*promise)).max();
-        self.promised = promised.into_iter().filter(|(_, promise)| within(*promise)).map(|(name, _)| name).collect();
-        self.update_nodes(cx);
-        // The configured wait is only a minimum: the lost node keeps feeding until its quorum lease expires.
-        let wait = wait.max(longest.map(|promise| reset_bound(cx, promise, overlap.unwrap_or_default())));
-        debug_assert!(wait.is_none() || cx.is_quorate(), "a lost node may be on the side with quorum");
-        self.outbox.push(Output::Wait(wait));
+        let least = if let Setting::Wait(least) = setting { least } else { Duration::ZERO };
+        let attributes = node_attributes(cx.cib());
+        let listed = cx.names().iter().filter(|(_, name)| !attributes.contains_key(*name));
+        let limited = |(id, name): (u32, &str)| match self.declarations.of(id)? {
+            // A stored CIB may be all that is left of an unlimited lease.
+            _ if attributes.get(name).and_then(|all| all.get(ATTRIBUTE)).is_some_and(|it| it == STOPPED) => None,
+            Declaration::Limited(time) => Some((id, name.to_owned(), time)),
+            _ => None,
+        };
+        let members = configured_members(cx.cib()).chain(listed.map(|(&id, name)| (id, &**name)));
+        let times: Vec<(u32, String, ResetTime)> = members.filter_map(limited).collect();
+        let is_beside_last_release = times.iter().any(|(_, _, time)| time.total.is_none());
+        let longest = times.iter().map(|(_, _, time)| time.seconds).max().filter(|_| is_beside_last_release);
+        let after_fencing = longest.map_or(Duration::ZERO, |it| least.max(wait_of_last_release(cx, it, overlap)));
+        let wait = |(node, name, time): (u32, String, ResetTime)| {
+            // A node may have been lost up to one interval after its last request.
+            let lease = Waits::with_drift(time.total.unwrap_or_default().saturating_add(overlap));
+            let after_request = lease.max(least.saturating_add(RENEWAL_INTERVAL)).max(after_fencing);
+            (name, Wait { node, after_request, after_fencing })
+        };
+        times.into_iter().map(wait).collect()
     }
 
-    /// Tells the fencer whose promises count. A node that the list lacks may have quorum by a longer list, and so go on
+    /// Tells the fencer whose leases count. A node that the list lacks may have quorum by a longer list, and so go on
     /// feeding its watchdog. One that an administrator has removed by a reload counts until this process ends.
-    pub(crate) fn update_nodes(&mut self, cx: &Context<'_>) {
-        self.configure_votes(cx);
+    fn update_nodes(&mut self, cx: &Context<'_>) {
         let listed = cx.config.whole_cluster();
         let is_open = listed.is_empty();
         let current = if is_open { self.counted_members(cx) } else { BTreeSet::from_iter(listed) };
         if !is_open {
             self.listed.extend(&current);
         }
-        if cx.is_beside_pacemaker() {
-            return;
-        }
-        let Watchdog { promised, listed, .. } = &*self;
+        let (limited, listed) = (&BTreeSet::from_iter(self.limited.keys().cloned()), &self.listed);
         let [never_listed, mut unlisted] = [&(listed | &current), &current].map(|list| -> BTreeSet<String> {
             let missing = configured_members(cx.cib()).filter(|(id, _)| !list.contains(id));
-            missing.filter_map(|(_, name)| promised.get(name).cloned()).collect()
+            missing.filter_map(|(_, name)| limited.get(name).cloned()).collect()
         });
-        self.outbox.push(Output::Nodes(promised - &never_listed));
+        self.outbox.push(Output::Nodes(limited - &never_listed));
         // A node that starts has not seen the others yet.
         unlisted.retain(|_| !is_open || cx.is_quorate());
         for name in &unlisted - &self.unlisted {
@@ -154,12 +224,12 @@ impl Watchdog {
         if is_covered { members } else { self.listed.clone() }
     }
 
-    /// Pacemaker assumes that every lost node is reset, and records no promises. A node that cannot honour the setting
+    /// Pacemaker assumes that every lost node is reset, and has no leases. A node that cannot honour the setting
     /// leaves the cluster, and so does this one.
     fn rely_like_pacemaker(&mut self, cx: &Context<'_>, setting: Setting, refusal: Option<String>) {
         // A stored copy may have a setting that the cluster has given up, or lack one.
         if setting != Setting::Off || (cx.is_quorate() && cx.cib_is_synchronized()) {
-            self.promises.set_bound(setting != Setting::Off);
+            self.declarations.set_bound(setting != Setting::Off);
         }
         if let Some(why) = refusal.as_ref().filter(|_| cx.cib_is_synchronized() && self.refusal.is_none()) {
             self.outbox.call_attention(format!(
@@ -173,90 +243,74 @@ impl Watchdog {
         }
         let wait = match setting {
             Setting::Wait(wait) => Some(wait),
-            Setting::Automatic => own_promise(cx),
+            Setting::Automatic => least_setting(cx),
             Setting::Off => None,
         };
         self.outbox.push(Output::Nodes(cx.names().values().cloned().collect()));
-        self.outbox.push(Output::Wait(wait.filter(|_| cx.is_quorate() && refusal.is_none())));
+        let time = wait.filter(|_| cx.is_quorate() && refusal.is_none());
+        self.outbox.push(Output::Wait { time, has_leases: false });
     }
 
-    /// The nodes that have promised to be reset, with the time each needs.
-    fn promised(&self, cx: &Context<'_>) -> Vec<(String, Duration)> {
-        let attributes = node_attributes(cx.cib());
-        let listed =
-            cx.names().iter().filter(|(_, name)| !attributes.contains_key(*name)).map(|(&id, name)| (id, &**name));
-        let promise = |(id, name): (u32, &str)| {
-            let copy = attributes.get(name).and_then(|all| all.get(PROMISE));
-            let seconds = match self.promises.promise_of(id) {
-                // It may have been downgraded while this node was away.
-                Some(Promise::Given(seconds)) if copy.is_none_or(|it| it != STOPPED) => seconds,
-                None | Some(Promise::InCib) => copy?.parse().ok()?,
-                Some(_) => return None,
-            };
-            Some((name.to_owned(), Duration::from_secs(seconds)))
-        };
-        configured_members(cx.cib()).chain(listed).filter_map(promise).collect()
+    /// Whether a node may run resources without a lease.
+    fn is_stopped(&self, cx: &Context<'_>, id: u32) -> bool {
+        self.declarations.is_unlimited(id) || attribute_of(cx, &cx.name_of(id)).is_some_and(|it| it == STOPPED)
     }
 
-    pub(crate) fn has_withdrawn(&self, cx: &Context<'_>, id: u32) -> bool {
-        match self.promises.promise_of(id) {
-            None | Some(Promise::InCib) => promise_in_cib(cx, &cx.name_of(id)).is_some_and(|it| it == STOPPED),
-            Some(promise) => promise.is_withdrawn(),
+    /// At the start: release 0.6.0 relies on the attribute of a node that has declared nothing.
+    pub(crate) fn assume_stored_attribute(&mut self, cx: &Context<'_>) {
+        let is_unknown = matches!(self.declarations.of(cx.config.id), None | Some(Declaration::Unknown));
+        if is_unknown && attribute_of(cx, &cx.config.name).is_some() {
+            self.declarations.set_bound(true);
         }
     }
 
-    /// At the start: the stored CIB may have the only copy of this node's promise.
-    pub(crate) fn assume_stored_promise(&mut self, cx: &Context<'_>) {
-        let is_unknown = matches!(self.promises.promise_of(cx.config.id), None | Some(Promise::InCib));
-        if is_unknown && promise_in_cib(cx, &cx.config.name).is_some() {
-            self.promises.set_bound(true);
-        }
-    }
-
-    /// Writes this node's promise to the CIB, if that has another one.
-    fn copy_promise(&mut self, cx: &Context<'_>) {
-        let is_withdrawn = self.promises.has_withdrawn(cx.config.id);
-        let promise = self.offer.map(|seconds| if is_withdrawn { STOPPED.to_owned() } else { seconds.to_string() });
+    /// Writes this node's declaration to the CIB, if that shows another one.
+    fn show_declaration(&mut self, cx: &Context<'_>) {
         if !cx.is_quorate() || !cx.cib_is_synchronized() {
-            self.promise = None;
+            self.attribute = None;
             return;
         }
+        let value = match self.declarations.of(cx.config.id).filter(|_| self.can_count) {
+            Some(Declaration::Limited(time)) => Some(time.seconds.to_string()),
+            Some(Declaration::Unlimited(_)) => Some(STOPPED.to_owned()),
+            _ => None,
+        };
         let (_, epoch, _) = cx.cib_version();
-        if promise_in_cib(cx, &cx.config.name) == promise {
-            self.promise = None;
-        } else if self.promise != Some((epoch, promise.clone())) {
+        if attribute_of(cx, &cx.config.name) == value {
+            self.attribute = None;
+        } else if self.attribute != Some((epoch, value.clone())) {
             let (id, name) = (cx.config.id.to_string(), cx.config.name.clone());
-            let write = node_attribute(&id, &name, false, PROMISE, promise.as_deref());
-            self.promise = Some((epoch, promise));
+            let write = node_attribute(&id, &name, false, ATTRIBUTE, value.as_deref());
+            self.attribute = Some((epoch, value));
             self.outbox.push(Output::Write(write));
         }
     }
 
     /// An administrator has confirmed that a member is off.
-    pub(crate) fn end_withdrawal(&mut self, cx: &Context<'_>, id: u32) {
+    pub(crate) fn end_unlimited_lease(&mut self, cx: &Context<'_>, id: u32) {
         if id != cx.config.id {
             // The CIB may still lack an earlier confirmation.
-            self.promises.handle_confirmation(id);
+            self.declarations.handle_confirmation(id);
             self.confirmed.insert(id, None);
-            self.copy_confirmed_promises(cx);
+            self.show_confirmations(cx);
         }
     }
 
     /// Replaces [`STOPPED`] for such members, because it would be heeded.
-    fn copy_confirmed_promises(&mut self, cx: &Context<'_>) {
+    fn show_confirmations(&mut self, cx: &Context<'_>) {
         if !cx.is_quorate() || !cx.cib_is_synchronized() {
             return;
         }
         for (id, written) in std::mem::take(&mut self.confirmed) {
             let (name, (_, epoch, _)) = (cx.name_of(id), cx.cib_version());
-            if let Some(Promise::Given(seconds)) = self.promises.promise_of(id)
+            if let Some(Declaration::Limited(time)) = self.declarations.of(id)
                 && !cx.group().contains(&id)
-                && promise_in_cib(cx, &name).is_some_and(|it| it == STOPPED)
+                && attribute_of(cx, &name).is_some_and(|it| it == STOPPED)
             {
                 self.confirmed.insert(id, Some(epoch));
                 if written != Some(epoch) {
-                    let seconds = seconds.to_string();
-                    let write = node_attribute(&id.to_string(), &name, false, PROMISE, Some(&seconds));
+                    let seconds = time.seconds.to_string();
+                    let write = node_attribute(&id.to_string(), &name, false, ATTRIBUTE, Some(&seconds));
                     self.outbox.push(Output::Write(write));
                 }
             }
@@ -264,8 +318,8 @@ impl Watchdog {
     }
 
     /// What to tell the administrator if a plan fences one of these nodes, and its watchdog does not count.
-    pub(crate) fn explain_withdrawals(&self, cx: &Context<'_>, targets: &[(String, String)]) -> Vec<String> {
-        let is_target = |&(id, name): &(u32, &str)| targets.iter().any(|it| it.0 == name) && self.has_withdrawn(cx, id);
+    pub(crate) fn explain_unlimited_leases(&self, cx: &Context<'_>, targets: &[(String, String)]) -> Vec<String> {
+        let is_target = |&(id, name): &(u32, &str)| targets.iter().any(|it| it.0 == name) && self.is_stopped(cx, id);
         let explain = |(_, name): (u32, &str)| {
             format!(
                 "{name} no longer counts as reset by its watchdog, and may have left resources running. Unless a fence \
@@ -295,33 +349,20 @@ pub(crate) fn is_relied_on(cx: &Context<'_>) -> bool {
     watchdog_setting(cx).0 != Setting::Off
 }
 
-/// How soon this machine is reset after it was cut off. Its node stops feeding at once, but may notice the loss
-/// somewhat later than the others.
-fn own_promise(cx: &Context<'_>) -> Option<Duration> {
+/// The least `stonith-watchdog-timeout` for this machine's watchdog, as with Pacemaker.
+fn least_setting(cx: &Context<'_>) -> Option<Duration> {
     Some(cx.config.watchdog? * 2)
 }
 
-/// How long the last quorum counts while a ring is being formed, for a node whose watchdog has this `timeout`.
-///
-/// A node that reaches only some members may never finish, and so never learn that it has no quorum. Those that
-/// survive a fault have two consensus timeouts, and the time of a quorum device, before they would be reset.
-pub(super) fn quorum_lease(cx: &Context<'_>, timeout: Duration) -> Duration {
-    let consensus = cx.config.totem.totem.timers.consensus;
-    let device = cx.config.totem.quorum.device.as_ref().map_or(Duration::ZERO, |device| device.sync_timeout);
-    consensus.max((2 * consensus + Duration::from_secs(1)).saturating_sub(timeout)) + device
-}
-
-/// How long after a ring was formed without it a node with this promise is surely reset. Forming that ring took a
-/// consensus timeout, and the node's lease began at most a token timeout into it.
-///
-/// The vote of a quorum device can pass at any time. Its last holder then has quorum for the `overlap`, and its ring
-/// may fail at the very end of that.
-fn reset_bound(cx: &Context<'_>, promise: Duration, overlap: Duration) -> Duration {
-    let (timers, lease) = (&cx.config.totem.totem.timers, quorum_lease(cx, promise / 2));
-    let after_split = timers.token.saturating_sub(timers.consensus).saturating_add(promise);
-    let after_vote =
-        cx.config.totem.quorum.device.as_ref().map(|_| (overlap + timers.token).saturating_add(promise / 2));
-    after_split.max(after_vote.unwrap_or_default()).saturating_add(lease)
+/// The wait of release 0.6.0 for a node that has declared these seconds. Its nodes have no leases, and feed until they
+/// learn that they have lost quorum, or a ring has been forming for too long.
+fn wait_of_last_release(cx: &Context<'_>, seconds: u64, overlap: Duration) -> Duration {
+    let (timers, device) = (&cx.config.totem.totem.timers, cx.config.totem.quorum.device.as_ref());
+    let (twice, timeout) = (Duration::from_secs(seconds), Duration::from_secs(seconds) / 2);
+    let forming = timers.consensus.max((2 * timers.consensus + Duration::from_secs(1)).saturating_sub(timeout));
+    let after_split = timers.token.saturating_sub(timers.consensus).saturating_add(twice);
+    let after_vote = device.map_or(Duration::ZERO, |_| (overlap + timers.token).saturating_add(timeout));
+    after_split.max(after_vote).saturating_add(forming + device.map_or(Duration::ZERO, |it| it.sync_timeout))
 }
 
 /// Pacemaker assumes the same of a lost remote node, though not of a guest. Its `pacemaker-remoted` is therefore
@@ -335,6 +376,6 @@ pub(crate) fn check_for_remote(cx: &Context<'_>, fencer: &Fencer, remote: &str) 
     is_checked.then(|| timeout.to_owned())
 }
 
-fn promise_in_cib(cx: &Context<'_>, node: &str) -> Option<String> {
-    node_attributes(cx.cib()).remove(node)?.remove(PROMISE)
+fn attribute_of(cx: &Context<'_>, node: &str) -> Option<String> {
+    node_attributes(cx.cib()).remove(node)?.remove(ATTRIBUTE)
 }

@@ -310,7 +310,9 @@ fn written(format: u32) -> Vec<String> {
     let watchdogs = super::watchdogs::samples().map(|it| ("watchdogs".to_owned(), Message::Watchdogs(it)));
     let newer = newer.into_iter().chain(ownership).chain(inventory).chain(migration).chain(watchdogs);
     let holdings = Message::Ownership(super::ownership::sample_with_holdings());
-    let newer = newer.chain([("ownership-holdings".to_owned(), holdings)]);
+    let [known, ..] = super::watchdogs::samples();
+    let totals = Message::Watchdogs(known.with_totals(&[(1, 13_410), (2, 15_000)].into()));
+    let newer = newer.chain([("ownership-holdings".to_owned(), holdings), ("watchdogs-totals".to_owned(), totals)]);
     let all = first.chain(newer.filter(|_| format > 1));
     let hex = |bytes: Vec<u8>| bytes.iter().map(|b| format!("{b:02x}")).collect::<String>();
     all.map(|(kind, message)| format!("{kind} {}", hex(message.encode(STAMP, format)))).collect()

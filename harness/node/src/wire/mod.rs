@@ -81,7 +81,7 @@ pub enum Message {
     Ownership(ownership::Message),
     /// Between the two ends of a live migration.
     Migration(migration::Message),
-    /// About the promises of watchdogs.
+    /// About the leases of watchdogs.
     Watchdogs(watchdogs::Message),
 }
 
@@ -213,7 +213,10 @@ impl Message {
             Message::Ownership(message) if message.1.is_empty() => framed(stamp, "ownership", message),
             Message::Ownership(message) => framed(stamp, "ownership", &(message, &message.1)),
             Message::Migration(message) => framed(stamp, "migration", message),
-            Message::Watchdogs(message) => framed(stamp, "watchdogs", message),
+            Message::Watchdogs(message) => match message.totals() {
+                Some(totals) => framed(stamp, "watchdogs", &(message, totals)),
+                None => framed(stamp, "watchdogs", message),
+            },
         }
     }
 
@@ -299,7 +302,9 @@ impl Message {
                 Ok(Message::Ownership(ownership::Message(content, fields.next()?.unwrap_or_default())))
             }),
             "migration" => fields.first().map(Message::Migration),
-            "watchdogs" => fields.first().map(Message::Watchdogs),
+            "watchdogs" => fields.first().and_then(|first: watchdogs::Message| {
+                Ok(Message::Watchdogs(first.with_totals(&fields.next()?.unwrap_or_default())))
+            }),
             // Only one level of compression, which bounds recursion and expansion.
             packed::KIND if layer == Layer::Outer => {
                 let inner = fields.first().ok().and_then(|packed: Packed<'_>| packed.unpack());

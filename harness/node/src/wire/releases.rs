@@ -31,7 +31,7 @@ pub struct Introduction {
     /// Whether it keeps an ownership record. This is the fourth field.
     #[serde(skip)]
     pub(crate) ownership: bool,
-    /// Whether it announces migrations, stores promises, and probes at the end of maintenance. This is the fifth field.
+    /// Whether it announces migrations, stores leases, and probes at the end of maintenance. This is the fifth field.
     #[serde(skip)]
     pub(crate) inventory: bool,
 }

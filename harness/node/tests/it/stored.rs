@@ -5,7 +5,7 @@ use agents::native::Registry;
 use harness_node::admin::{self, File, Storage};
 use harness_node::journal::{Edit, Entry, Filter, Kind, Limits, Reader, Topic, Writer};
 use harness_node::{EmbeddedNode, EmbeddedOutput, NodeConfig};
-use harness_ownership::watchdogs::{Promise, Promises, Watchdogs};
+use harness_ownership::leases::{self, Declaration, Declarations, ResetTime, Table};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -74,12 +74,13 @@ fn a_journal_continues_after_its_stored_entries() {
 }
 
 #[test]
-fn the_promises_of_watchdogs_are_read_whole() {
+fn the_declarations_of_watchdogs_are_read_whole() {
     let text = fs::read_to_string(fixture("node-0.6.0/n1/ringid.watchdogs")).unwrap();
-    let promises: Promises = serde_json::from_str(&text).unwrap();
-    assert_eq!(serde_json::to_string(&promises).unwrap(), text);
-    let watchdogs = Watchdogs::new(1, promises);
-    assert_eq!([1, 2, 3].map(|node| watchdogs.promise_of(node)), [Some(Promise::Given(60)); 3]);
+    let table: Table = serde_json::from_str(&text).unwrap();
+    assert_eq!(serde_json::to_string(&table).unwrap(), text);
+    let declarations = Declarations::new(1, leases::Stored::default().merged(&table));
+    let expected = Declaration::Limited(ResetTime { seconds: 60, total: None });
+    assert_eq!([1, 2, 3].map(|node| declarations.of(node)), [Some(expected); 3]);
 }
 
 /// Files in memory.

@@ -1,12 +1,12 @@
-//! Model checking of [`Record`], [`Inventory`] and [`Watchdogs`] with `stateright` ([OW-7]): three nodes, one resource,
+//! Model checking of [`Record`], [`Inventory`] and [`Declarations`] with `stateright` ([OW-7]): three nodes, one resource,
 //! and a coordinator that orders anything. Only the surroundings are a model: the ring, the disk, the executor, the
 //! agent and the fence device.
 
 mod watchdogs;
 
 use crate::inventory::{Entry, Inventory, State};
+use crate::leases::{Declaration, Declarations, Stored};
 use crate::rules::Rule;
-use crate::watchdogs::{Promise, Promises, Watchdogs};
 use crate::{Limit, Message, Name, Operation, Outcome, Output, Record, Role, Task, View};
 use stateright::{Checker, HasDiscoveries, Model, Property};
 use std::collections::VecDeque;
@@ -68,11 +68,11 @@ enum Action {
     Reset,
     /// The result of the fencing is delivered.
     Fenced,
-    /// The node withdraws the promise of its watchdog.
+    /// The node asks for an unlimited lease.
     Withdraw(usize),
     /// The second node, which has withdrawn, is switched off, and that is confirmed to the first.
     Confirm(usize, usize),
-    /// Its promises become durable.
+    /// Its declarations become durable.
     Store(usize),
 }
 
@@ -88,7 +88,7 @@ enum Fencer {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Packet {
     Record(Message),
-    Watchdogs(crate::watchdogs::Message),
+    Watchdogs(crate::leases::Message),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -130,9 +130,9 @@ struct Node {
     seen: Option<Role>,
     /// An entry names the source of the migration that has made it.
     inventory: Inventory<Option<usize>>,
-    watchdogs: Watchdogs,
-    disk: Promises,
-    unstored: Option<Promises>,
+    watchdogs: Declarations,
+    disk: Stored,
+    unstored: Option<Stored>,
     /// Running migrations whose target has been reset. They do not reach its next boot.
     broken: Vec<u32>,
     /// Whether the oldest operation is one of an earlier process. All others wait for it.
@@ -184,11 +184,11 @@ fn finding(role: Option<Role>) -> Outcome {
 }
 
 impl Node {
-    fn new(node: usize, boot: u8, disk: Promises, fencer: Fencer, without: Option<Rule>) -> Arc<Node> {
+    fn new(node: usize, boot: u8, disk: Stored, fencer: Fencer, without: Option<Rule>) -> Arc<Node> {
         let mut record = Record::new(name(node), u64::from(boot) * NODES as u64 + node as u64);
         record.rules.without = without;
         record.set_nodes((0..fencer.nodes()).map(name).collect());
-        let (mut inventory, mut watchdogs) = (Inventory::default(), Watchdogs::new(node as u32, disk.clone()));
+        let (mut inventory, mut watchdogs) = (Inventory::default(), Declarations::new(node as u32, disk.clone()));
         (inventory.rules, watchdogs.rules) = (record.rules, record.rules);
         if fencer != Fencer::Device {
             watchdogs.set_votes(fencer.votes());
@@ -232,7 +232,7 @@ impl Node {
 impl World {
     fn new(fencer: Fencer, without: Option<Rule>) -> World {
         World {
-            nodes: std::array::from_fn(|node| Node::new(node, 0, Promises::default(), fencer, without)),
+            nodes: std::array::from_fn(|node| Node::new(node, 0, Stored::default(), fencer, without)),
             fencer,
             roles: [None; NODES],
             fencing: None,
@@ -343,7 +343,7 @@ impl World {
                     node.watchdogs.handle_join(ring.into());
                 }
                 if has_watchdogs && has_quorum {
-                    node.watchdogs.declare(Promise::Given(10));
+                    node.limit_lease();
                 }
                 node.record.handle_quorum(has_quorum);
                 node.record.handle_view(view);
@@ -481,7 +481,9 @@ impl World {
                 node.is_leaving = true;
                 node.record.leave();
             }),
-            Action::Withdraw(at) => self.with(at, |node| node.watchdogs.declare(Promise::Withdrawn(Some(10)))),
+            Action::Withdraw(at) => {
+                self.with(at, |node| node.watchdogs.declare(Declaration::Unlimited(Some(watchdogs::TIME))))
+            }
             Action::Confirm(by, target) => self.confirm(by, target),
             Action::Store(at) => self.with(at, Node::store),
             Action::Fence(by, target) if self.fencer != Fencer::Device => self.await_watchdog(by, target),

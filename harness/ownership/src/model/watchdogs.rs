@@ -1,10 +1,12 @@
-//! Fencing by watchdogs in the model. Whether it is true follows from the target's inventory and promise.
+//! Fencing by watchdogs in the model. Whether it is true follows from the target's inventory and declaration.
 //!
 //! The model has no clock. It assumes that only the newest ring can have quorum by the end of a wait.
 
 use super::{ALL, Action, Beginnings, Cluster, Fencer, Forming, Node, Packet, Rule, START, World};
 use super::{Order, bounds, explore, is_full, name, nodes_of};
-use crate::watchdogs::{Output, Promise, Votes};
+use crate::leases::{Declaration, Output, ResetTime, Votes};
+
+pub(super) const TIME: ResetTime = ResetTime { seconds: 10, total: None };
 
 impl Fencer {
     pub(super) fn nodes(self) -> usize {
@@ -29,15 +31,26 @@ impl Node {
         while let Some(output) = self.watchdogs.poll_output() {
             match output {
                 Output::Broadcast(message) => self.outbox.push_back(Packet::Watchdogs(message)),
-                Output::Store(promises) => self.unstored = Some(promises),
+                Output::Store(stored) => self.unstored = Some(stored),
             }
         }
     }
 
+    /// The first declaration waits for the disk, which is quick then.
+    pub(super) fn limit_lease(&mut self) {
+        let is_first = self.disk == Default::default();
+        self.watchdogs.declare(Declaration::Limited(TIME));
+        if is_first {
+            self.drain_watchdogs();
+            self.store();
+            self.watchdogs.declare(Declaration::Limited(TIME));
+        }
+    }
+
     pub(super) fn store(&mut self) {
-        if let Some(promises) = self.unstored.take() {
-            self.disk = promises.clone();
-            self.watchdogs.handle_stored(promises);
+        if let Some(stored) = self.unstored.take() {
+            self.disk = stored.clone();
+            self.watchdogs.handle_stored(stored);
         }
     }
 }
@@ -49,7 +62,7 @@ impl World {
         self.nodes[by].ring == Some((self.rings, members))
             && self.fencer.is_quorum(members)
             && nodes_of(members).all(|at| at != target && self.nodes[at].outbox.is_empty())
-            && matches!(self.nodes[by].watchdogs.promise_of(target as u32), Some(Promise::Given(_)))
+            && matches!(self.nodes[by].watchdogs.of(target as u32), Some(Declaration::Limited(_)))
     }
 
     /// The wait ends. A target that was allowed to stop its watchdog has done so, and has kept its service.
@@ -67,7 +80,7 @@ impl World {
     /// Whether a confirmation would end a withdrawal.
     pub(super) fn may_confirm(&self, by: usize, target: usize) -> bool {
         let is_absent = self.nodes[by].ring.is_some_and(|ring| nodes_of(ring.1).all(|at| at != target));
-        is_absent && self.nodes[by].watchdogs.has_withdrawn(target as u32)
+        is_absent && self.nodes[by].watchdogs.is_unlimited(target as u32)
     }
 
     pub(super) fn confirm(&mut self, by: usize, target: usize) {
@@ -130,7 +143,7 @@ fn each_rule_of_watchdogs_is_needed() {
         (Rule::StayArmed, Fencer::Watchdogs, &[RUNNING], [1, 1, 1, 0]),
         (Rule::RecordBeforeStart, Fencer::WatchdogsWithArbiter, &[&[BOTH]], [2, 1, 1, 1]),
         (Rule::RecordTarget, Fencer::Watchdogs, &[MIGRATED], [1, 1, 1, 0]),
-        (Rule::ExchangePromises, Fencer::Watchdogs, &[THIRD_DOWN], [1, 2, 1, 0]),
+        (Rule::ExchangeDeclarations, Fencer::Watchdogs, &[THIRD_DOWN], [1, 2, 1, 0]),
         (Rule::ReachEveryQuorum, Fencer::WatchdogsWithArbiter, &[PEER_DOWN], [1, 2, 1, 0]),
         (Rule::StoreBeforeAcknowledging, Fencer::WatchdogsWithArbiter, &[PAIR], [1, 3, 1, 1]),
     ];

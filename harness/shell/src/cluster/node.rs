@@ -310,6 +310,7 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
     sbd.iter().flat_map(Sbd::warnings).for_each(|warning| logger.warn(warning));
     let node_config = NodeConfig {
         watchdog: watchdog.as_ref().map_or_else(|| sbd.as_ref()?.reliable_timeout(), Feeding::reliable_timeout),
+        watchdog_delay: if watchdog.is_none() && sbd.is_some() { harness_node::sbd::DETECTION } else { Duration::ZERO },
         seed: u64::from_le_bytes(random()?[..8].try_into().expect("eight bytes")),
         life: incarnation,
         initial_cib: Some(empty_cib().write()),

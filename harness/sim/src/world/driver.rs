@@ -161,7 +161,7 @@ impl Simulation {
             ring.member().handle_timeout(local);
         }
         let is_settled = ring.is_settled();
-        services.handle_ring_state(local, is_settled);
+        services.handle_ring_state(local, is_settled, ring.lease_renewal());
         services.handle_needed_votes(ring.needed_votes());
         if self.bug != Some(Bug::IgnoreTimers) {
             services.handle_timeout(local);

@@ -47,7 +47,7 @@ impl Simulation {
         let now = host.clock.local(self.now);
         // The two loops of a simulated node hang only together.
         if watchdog.due() <= now
-            && let Some(action) = watchdog.feeder.handle_timeout(now, self.steps, node.may_go_on())
+            && let Some(action) = watchdog.feeder.handle_timeout(now, self.steps, node.feed_until())
         {
             self.use_watchdog(at, action);
         }
@@ -56,7 +56,7 @@ impl Simulation {
     pub(crate) fn use_watchdog(&mut self, at: NodeIx, action: Action) {
         let Some(watchdog) = &mut self.hosts[at].processes.watchdog else { return };
         let was_open = std::mem::replace(&mut watchdog.open, action == Action::Feed);
-        if was_open || watchdog.open {
+        if was_open || action != Action::Abandon {
             let deadline = *watchdog.deadline.insert(self.now + watchdog.timeout);
             self.schedule_process_event(deadline, at, ProcessEvent::WatchdogDue);
         }

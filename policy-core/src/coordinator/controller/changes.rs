@@ -115,7 +115,7 @@ impl Controller {
             self.settings.read_constraints(doc);
         }
         if whole || is_first || touches("/nodes") || touches("/resources") {
-            self.settings.read_nodes_and_resources(doc);
+            self.settings.read_resources(doc);
         }
         self.follow_migrations(now, doc, patch);
         if let Some(role) = &mut self.coordinating

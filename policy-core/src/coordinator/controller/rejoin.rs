@@ -53,8 +53,7 @@ impl Controller {
             return;
         }
         let is_unknown = |id| self.peers.get(id).is_none_or(|peer| !peer.online && peer.expected.is_none());
-        let absent: Vec<NodeId> =
-            self.expectations.recorded().filter(|&id| !self.settings.is_stopped(id) && is_unknown(id)).collect();
+        let absent: Vec<NodeId> = self.expectations.recorded().filter(|&id| is_unknown(id)).collect();
         let write = CibWrite::merge("status", |doc, root| {
             for id in &absent {
                 let state = doc.append(root, "node_state");

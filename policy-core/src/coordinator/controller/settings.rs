@@ -1,8 +1,8 @@
 //! What a controller reads from the configuration ([CT-1.7]).
 
+use super::ControllerOptions;
 use super::alert_targets::AlertTargets;
 use super::options::properties;
-use super::{ControllerOptions, NodeId};
 use crate::scheduler::config::cluster_option;
 use crate::scheduler::{prepare, sources};
 use cib_core::rules::{Context, DateTime, is_true, parse_milliseconds};
@@ -24,7 +24,6 @@ pub(super) struct Settings {
     fences_by_watchdog: bool,
     fences_by_storage: bool,
     limits_discovery: bool,
-    stopped_nodes: BTreeSet<NodeId>,
     remote_hosts: BTreeSet<String>,
 }
 
@@ -40,7 +39,6 @@ impl Default for Settings {
             fences_by_watchdog: false,
             fences_by_storage: false,
             limits_discovery: false,
-            stopped_nodes: BTreeSet::new(),
             remote_hosts: BTreeSet::new(),
         }
     }
@@ -72,7 +70,7 @@ impl Settings {
         self.limits_discovery = all.any(|it| cib.attr(it, "resource-discovery").is_some_and(|mode| mode != "always"));
     }
 
-    pub(super) fn read_nodes_and_resources(&mut self, cib: &Document) {
+    pub(super) fn read_resources(&mut self, cib: &Document) {
         let names_unfencing = |it: XmlNode| {
             matches!(cib.attr(it, "name"), Some("provides" | "requires"))
                 && cib.attr(it, "value").is_some_and(|value| value.eq_ignore_ascii_case("unfencing"))
@@ -84,12 +82,6 @@ impl Settings {
         let resources = section(cib, "resources").flat_map(|all| cib.descendants(all));
         let connections = resources.filter(|&it| cib.name(it) == "primitive" && cib.attr(it, "type") == Some("remote"));
         self.remote_hosts = connections.filter_map(|it| cib.id(it)).map(str::to_owned).collect();
-        let nodes = section(cib, "nodes").flat_map(|all| cib.children(all));
-        let is_pair = |it: XmlNode, pair| cib.attr(it, "name").zip(cib.attr(it, "value")) == Some(pair);
-        let is_maintenance = |it| cib.attr(it, "name") == Some("maintenance") && is_true(cib.attr(it, "value"));
-        let exempts = |it| is_maintenance(it) || is_pair(it, ("watchdog", "stopped"));
-        let stopped = nodes.filter(|&node| cib.descendants(node).any(exempts));
-        self.stopped_nodes = stopped.filter_map(|node| cib.id(node)?.parse().ok()).collect();
     }
 
     pub(super) fn has_remote_host(&self, name: &str) -> bool {
@@ -132,12 +124,6 @@ impl Settings {
     pub(super) fn limits_discovery(&self) -> bool {
         self.limits_discovery
     }
-
-    /// Whether the cluster cannot have started anything on a node: it is in maintenance, or has the permanent attribute
-    /// `watchdog=stopped`, which a node replaces as soon as it is back.
-    pub(super) fn is_stopped(&self, node: NodeId) -> bool {
-        self.stopped_nodes.contains(&node)
-    }
 }
 
 fn section(cib: &Document, name: &str) -> impl Iterator<Item = XmlNode> + use<> {
@@ -159,7 +145,7 @@ mod tests {
             let pair = format!("<meta_attributes><nvpair name='{name}' value='{value}'/></meta_attributes>");
             let cib = format!("<cib><configuration><{section}>{pair}</{section}></configuration></cib>");
             let mut settings = Settings::default();
-            settings.read_nodes_and_resources(&Document::parse(&cib).unwrap());
+            settings.read_resources(&Document::parse(&cib).unwrap());
             assert_eq!(settings.fences_by_storage(), expected, "{cib}");
         }
     }

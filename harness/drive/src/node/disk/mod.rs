@@ -455,7 +455,7 @@ mod tests {
 
     #[test]
     fn a_needed_file_that_cannot_be_read_does_not_count_as_absent() {
-        for name in [FILE, SIGNATURE, "ringid", "ev_tracking", numbers::PROMISES] {
+        for name in [FILE, SIGNATURE, "ringid", "ev_tracking", numbers::LEASES[0], numbers::LEASES[1]] {
             let folder = tempfile::tempdir().unwrap();
             let disk = Disk::open(folder.path()).unwrap();
             std::os::unix::fs::symlink("missing", folder.path().join("unrelated")).unwrap();

@@ -14,9 +14,9 @@ use std::path::{Path, PathBuf};
 /// The directory of the second files. Nodes of all releases ignore directories.
 const SPARE: &str = "spare";
 /// The names of the files.
-pub(super) const NUMBERS: [&str; 4] = ["ringid", "ev_tracking", INCARNATION_FILE, PROMISES];
-/// The promises of the watchdogs are no number, but fit into one block for about a hundred nodes.
-pub(super) const PROMISES: &str = "ringid.watchdogs";
+pub(super) const NUMBERS: [&str; 5] = ["ringid", "ev_tracking", INCARNATION_FILE, LEASES[0], LEASES[1]];
+/// The leases of the watchdogs are no number, but fit into one block for about seventy nodes.
+pub(super) const LEASES: [&str; 2] = ["ringid.leases", "ringid.watchdogs"];
 
 /// Where a new number is written, if `name` is that of such a file.
 pub(super) fn place(directory: &Path, name: &str) -> Option<PathBuf> {

@@ -287,8 +287,10 @@ fn put(disk: &Disk, about: About) -> Result<Restored, RestoreError> {
         }
     }
     // Another node may have stopped its watchdog because this disk knows of that.
-    if let Some(promises) = super::mirror::content(&directory.join(super::numbers::PROMISES)).map_err(failed)? {
-        write(&unpacked.join(super::numbers::PROMISES), &String::from_utf8_lossy(&promises)).map_err(failed)?;
+    for name in super::numbers::LEASES {
+        if let Some(leases) = super::mirror::content(&directory.join(name)).map_err(failed)? {
+            write(&unpacked.join(name), &String::from_utf8_lossy(&leases)).map_err(failed)?;
+        }
     }
     let new = files(&unpacked).map_err(failed)?;
     keep(directory, &present).map_err(failed)?;
