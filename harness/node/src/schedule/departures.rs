@@ -1,4 +1,4 @@
-//! Plans the shutdowns that take the quorum along, in a cluster with watchdogs ([OW-10.3]).
+//! Plans the shutdowns that take the quorum along, in a cluster with watchdogs ([OW-10.4]).
 //!
 //! A machine is reset if it loses quorum while it runs resources. So `no-quorum-policy` applies before those nodes
 //! leave, but only after their own resources have stopped: another node may join meanwhile.

@@ -1,5 +1,5 @@
 //! Stops all resources of this machine without the coordinator, because its watchdog would otherwise reset it
-//! ([OW-10.3]).
+//! ([OW-10.4]).
 
 use crate::context::Context;
 use crate::inventory::{self, Inventory, Observation};
