@@ -3,10 +3,10 @@
 //! By Corosync's rules each decides from its own node list, its own history and its own connection to the device. One
 //! member can then have quorum with the votes of others that have none, while another partition has quorum, too.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::log::Level;
-use super::{Flags, Options, VoteQuorum};
+use super::{Flags, History, Options, VoteQuorum};
 use crate::wire::NodeId;
 
 /// In a node info: the sender's tie breaker does not choose this ring.
@@ -24,6 +24,9 @@ struct Announced {
     had_quorum: bool,
 }
 
+/// The lowest and the highest node of a ring, as in [`History`].
+type Ends = (Option<NodeId>, Option<NodeId>);
+
 /// The announcements of members, and of nodes that have left.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Agreement {
@@ -34,6 +37,11 @@ pub(super) struct Agreement {
     overridden: bool,
     /// Whether this node's list may lack members.
     list_in_doubt: bool,
+    /// Until a round has finished: the ends of the last majority before it, and those of its own ring.
+    open_round: Option<[Ends; 2]>,
+    /// The same of all rounds that were interrupted since the last majority. Only some members of such a ring may have
+    /// moved their tie breaker, so a tie is won only with both the old and the new node.
+    interrupted: BTreeSet<Ends>,
 }
 
 impl VoteQuorum {
@@ -92,7 +100,15 @@ impl VoteQuorum {
         let Some(agreement) = &mut self.agreement else { return };
         let (breaker, members) = (&self.options.tie_breaker, &self.current);
         let lost = self.history.previous.len().saturating_sub(members.len());
-        let wins = !self.waiting && lost < self.threshold as usize && breaker.wins(&self.history, members, members);
+        let own = (members.iter().min().copied(), members.iter().max().copied());
+        let unfinished = agreement.open_round.replace([(self.history.lowest, self.history.highest), own]);
+        agreement.interrupted.extend(unfinished.into_iter().flatten());
+        let wins_by = |history: &History| breaker.wins(history, members, members);
+        let mut others = agreement.interrupted.iter();
+        let wins = !self.waiting
+            && lost < self.threshold as usize
+            && wins_by(&self.history)
+            && others.all(|&(lowest, highest)| wins_by(&History { lowest, highest, ..History::default() }));
         // `lowest` is set by the first majority, which is what removes the doubt.
         agreement.list_in_doubt &= self.history.lowest.is_none();
         (agreement.loses_tie, agreement.overridden) = (!wins || agreement.list_in_doubt, false);
@@ -126,6 +142,16 @@ impl VoteQuorum {
             let newcomers = self.records.members_mut().filter(|member| !member.flags.has(Flags::QUORATE));
             newcomers.for_each(|member| member.expected = expected);
             self.recalculate(!self.quorate, false);
+        }
+    }
+
+    /// The round has finished with its decision, so every member has begun it.
+    pub(super) fn close_round(&mut self) {
+        let Some(agreement) = &mut self.agreement else { return };
+        agreement.open_round = None;
+        let votes = self.records.members().map(|member| member.votes).fold(0, u32::saturating_add);
+        if self.quorate && votes >= self.threshold {
+            agreement.interrupted.clear();
         }
     }
 

@@ -239,6 +239,7 @@ impl VoteQuorum {
         self.finish_agreement();
         self.electors.iter_mut().for_each(Electors::finish_round);
         self.recalculate(false, false);
+        self.close_round();
         self.log_dispute();
         self.tell_decision();
         self.in_round = false;
