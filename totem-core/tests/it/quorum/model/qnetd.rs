@@ -10,13 +10,11 @@ use totem_core::quorum::arbiter::{
 };
 use totem_core::wire::NodeId;
 
-const SILENCE: Duration = Duration::from_secs(12);
-const RETRY: Duration = Duration::from_secs(2);
-
 #[derive(Clone)]
 struct Session {
     report: Report,
     stored: Option<Vote>,
+    heartbeat: Duration,
     silent_until: Duration,
     retry: Option<Duration>,
     unconfirmed: Option<u32>,
@@ -25,6 +23,7 @@ struct Session {
 #[derive(Clone, Default)]
 pub(super) struct Qnetd {
     is_lms: bool,
+    preference: Option<Preference>,
     sessions: BTreeMap<ClientId, Session>,
     winner: Vec<NodeId>,
     owes_acks: bool,
@@ -52,10 +51,17 @@ impl Qnetd {
             (Kind::Init, _) => self.init(now, id, &message),
             (_, None) => {}
             (kind, Some(session)) => {
-                session.silent_until = now + SILENCE;
+                session.silent_until = now + session.heartbeat * 3 / 2;
                 let nodes = || message.nodes.iter().map(|it| it.node).collect();
                 match (kind, message.list) {
                     (Kind::EchoRequest, _) => self.send(id, Message::new(Kind::EchoReply)),
+                    (Kind::SetOption, _) => session.report.keep_active = message.keep_active.unwrap(),
+                    (Kind::HeuristicsChange, _) => {
+                        session.report.heuristics = message.heuristics;
+                        if !self.is_lms {
+                            self.run_split();
+                        }
+                    }
                     (Kind::VoteInfoReply, _) => {
                         session.unconfirmed.take_if(|it| Some(*it) == message.sequence);
                         self.send_acks();
@@ -63,6 +69,7 @@ impl Qnetd {
                     (_, Some(ListType::InitialConfig)) => session.report.configured = Some(nodes()),
                     (_, Some(ListType::Membership)) => {
                         session.report.membership = Some((message.ring.unwrap(), nodes()));
+                        session.report.heuristics = message.heuristics;
                         if self.is_lms { self.answer(now, id) } else { self.run_split() }
                     }
                     (_, Some(ListType::Quorum)) if self.is_lms => self.answer(now, id),
@@ -79,8 +86,11 @@ impl Qnetd {
             self.is_lms = message.algorithm == Some(Algorithm::Lms as u16);
             let heuristics = Heuristics::Undefined;
             let report = Report { node, configured: None, membership: None, heuristics, keep_active: true };
-            let silent_until = now + SILENCE;
-            self.sessions.insert(id, Session { report, stored: None, silent_until, retry: None, unconfirmed: None });
+            let heartbeat = Duration::from_millis(message.heartbeat.unwrap().into());
+            let silent_until = now + heartbeat * 3 / 2;
+            let session = Session { report, stored: None, heartbeat, silent_until, retry: None, unconfirmed: None };
+            self.preference = message.preference;
+            self.sessions.insert(id, session);
         }
         self.send(id, Message { error: Some(if is_duplicate { 17 } else { 0 }), ..Message::new(Kind::InitReply) });
     }
@@ -92,10 +102,10 @@ impl Qnetd {
     fn answer(&mut self, now: Duration, id: ClientId) {
         let stored: Vec<_> = self.sessions.values().map(|it| it.stored).collect();
         let asking = self.sessions.keys().position(|&it| it == id).unwrap();
-        let result = lms(&self.reports(), &stored, asking, Preference::Lowest);
+        let result = lms(&self.reports(), &stored, asking, self.preference.unwrap());
         let session = self.sessions.get_mut(&id).unwrap();
         session.stored = result.stored.then_some(result.vote).or(session.stored);
-        session.retry = (result.vote == Vote::WaitForReply).then_some(now + RETRY);
+        session.retry = (result.vote == Vote::WaitForReply).then_some(now + session.heartbeat / 4);
         self.send_vote(id, Kind::NodeListReply, result.vote);
     }
 
@@ -103,7 +113,7 @@ impl Qnetd {
         let reports = self.reports();
         self.owes_acks = reports.iter().all(|it| it.membership.is_some()) && is_stable(&reports);
         if self.owes_acks {
-            self.winner = ffsplit(&reports, Preference::Lowest, &self.winner).unwrap_or_default();
+            self.winner = ffsplit(&reports, self.preference.unwrap(), &self.winner).unwrap_or_default();
             for id in self.clients(false) {
                 self.send_vote(id, Kind::VoteInfo, Vote::Nack);
                 self.sessions.get_mut(&id).unwrap().unconfirmed = Some(self.sequence);

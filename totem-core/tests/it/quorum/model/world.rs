@@ -25,6 +25,15 @@ pub(super) enum Step {
     Form(Nodes),
     /// These form one ring, and all others another.
     Split(Nodes),
+    /// These form a ring that fails in its synchronisation. The node `late` never learns of it, or announces itself
+    /// there and misses the rest, which the others then finish.
+    Interrupt {
+        ring: Nodes,
+        late: usize,
+        has_announced: bool,
+    },
+    /// A node's heuristics begin to fail, or pass again.
+    Recheck(usize),
     /// Nothing passes between a node and the arbiter, or only from the node. TCP delivers it after `Mend`.
     Cut(usize),
     CutReplies(usize),
@@ -58,6 +67,7 @@ struct Node {
     is_ready: bool,
     is_settled: bool,
     is_paused: bool,
+    passes_heuristics: bool,
     connection: Option<ClientId>,
     /// `None` closes a connection.
     to_arbiter: VecDeque<(ClientId, Option<Bytes>)>,
@@ -74,6 +84,7 @@ pub(super) struct World {
     configs: Rc<[Config]>,
     /// Whether a reload lets the last vote count for its whole timeout, as in release 0.5.0.
     has_older_nodes: bool,
+    has_heuristics: bool,
     nodes: Vec<Node>,
     server: Server,
     now: Duration,
@@ -87,6 +98,7 @@ pub(super) struct World {
 fn device_of(config: &Config) -> Option<ArbiterClient> {
     let settings = DeviceSettings::read(config).unwrap()?;
     let DeviceModel::Net(net) = &settings.model else { panic!("only an arbiter is modelled") };
+    assert!(!settings.master_wins, "master_wins is not modelled");
     Some(ArbiterClient::new(ClientOptions::of(config, &settings, net)))
 }
 
@@ -98,6 +110,7 @@ fn pop_if<T>(queue: &mut VecDeque<T>, is_due: impl Fn(&T) -> bool) -> Option<T> 
 impl Node {
     fn new(config: &Config) -> Node {
         let options = Options::at_start(&config.quorum, Roster::of(config), 0, &mut Vec::new()).unwrap();
+        assert!(!options.allow_downscale, "no step lets a node announce that it leaves");
         let (mut votes, device) = (VoteQuorum::new(NodeId(config.local_node().id), options, 0), device_of(config));
         votes.require_agreement();
         device.iter().for_each(|_| _ = votes.device_register(NAME).unwrap());
@@ -109,6 +122,7 @@ impl Node {
             is_ready: false,
             is_settled: false,
             is_paused: false,
+            passes_heuristics: true,
             connection: None,
             to_arbiter: VecDeque::new(),
             to_node: VecDeque::new(),
@@ -133,12 +147,15 @@ impl World {
     /// All nodes have started, and have been in one ring for a while.
     pub(super) fn new(configs: Vec<Config>, server: Server, has_older_nodes: bool) -> World {
         let (nodes, now) = (configs.iter().map(Node::new).collect(), Duration::ZERO);
-        let configs = configs.into();
+        let has_heuristics = DeviceSettings::read(&configs[0]).unwrap().is_some_and(|it| it.heuristics.is_some());
+        let (configs, overlap_since, overlap) = (configs.into(), None, None);
         let mut world =
-            World { configs, has_older_nodes, nodes, server, now, counter: 0, overlap_since: None, overlap: None };
+            World { configs, has_older_nodes, has_heuristics, nodes, server, now, counter: 0, overlap_since, overlap };
         (0..world.nodes.len()).for_each(|at| world.apply(Step::Form(1 << at)));
         [Step::Form(world.all()), Step::Wait(15)].into_iter().for_each(|step| world.apply(step));
-        assert_eq!(world.quorums().count(), 1);
+        let votes: u32 = world.configs[0].nodes.iter().map(|node| node.votes).sum();
+        let lacks_votes = world.configs[0].quorum.expected_votes > votes;
+        assert!(lacks_votes || world.quorums().count() == 1);
         world
     }
 
@@ -155,8 +172,15 @@ impl World {
         let runs = |set: Nodes| self.each(set).all(|at| !self.nodes[at].is_paused);
         let mut steps: Vec<Step> = (1..=self.all()).filter(|&set| runs(set)).map(Step::Form).collect();
         steps.extend((1..self.all()).step_by(2).filter(|_| runs(self.all())).map(Step::Split));
+        steps.extend(self.each(self.all()).map(Step::Restart));
+        // Without timers a wait changes nothing, and a paused node is one that joins no ring.
+        let options = self.nodes[0].votes.options();
+        if options.device.is_none() && !options.last_man_standing {
+            return steps;
+        }
         for (at, node) in self.nodes.iter().enumerate() {
-            steps.extend([if node.is_paused { Step::Resume(at) } else { Step::Pause(at) }, Step::Restart(at)]);
+            steps.push(if node.is_paused { Step::Resume(at) } else { Step::Pause(at) });
+            steps.extend((self.has_heuristics && !node.is_paused).then_some(Step::Recheck(at)));
             if node.device.is_some() {
                 steps.extend(if node.holds_replies {
                     vec![Step::Mend(at)]
@@ -174,11 +198,27 @@ impl World {
         steps
     }
 
+    /// The rings that can fail now, if a decision depends on earlier rings.
+    pub(super) fn interruptions(&self) -> Vec<Step> {
+        let options = self.nodes[0].votes.options();
+        let has_history = options.tie_breaker.is_on() || options.last_man_standing;
+        let can_form = |&ring: &Nodes| ring.count_ones() > 1 && self.each(ring).all(|at| !self.nodes[at].is_paused);
+        let rings = (1..=self.all()).filter(|_| has_history).filter(can_form);
+        let both = |ring, late| [false, true].map(|has_announced| Step::Interrupt { ring, late, has_announced });
+        rings.flat_map(|ring| self.each(ring).flat_map(move |late| both(ring, late))).collect()
+    }
+
     pub(super) fn apply(&mut self, step: Step) {
         let now = self.now;
         match step {
             Step::Form(set) => self.form(set),
             Step::Split(set) => [set, self.all() & !set].into_iter().for_each(|side| self.form(side)),
+            Step::Interrupt { ring, late, has_announced } => self.interrupt(ring, late, has_announced),
+            Step::Recheck(at) => {
+                let node = &mut self.nodes[at];
+                node.passes_heuristics ^= true;
+                node.device.as_mut().unwrap().handle_input(now, DeviceInput::Checked(node.passes_heuristics));
+            }
             Step::Cut(at) | Step::CutReplies(at) | Step::Mend(at) => {
                 let node = &mut self.nodes[at];
                 (node.holds_requests, node.holds_replies) = (step == Step::Cut(at), step != Step::Mend(at));
@@ -226,13 +266,52 @@ impl World {
     }
 
     fn form(&mut self, set: Nodes) {
+        self.begin_ring(set, set);
+    }
+
+    /// Of the members `set`, those in `told` begin to synchronise.
+    fn begin_ring(&mut self, set: Nodes, told: Nodes) {
         self.counter += 1;
         let members: Vec<NodeId> = self.each(set).map(|at| NodeId(at as u32 + 1)).collect();
         let ring = RingId::new(members[0], self.counter);
-        for at in self.each(set) {
+        for at in self.each(told) {
             let node = &mut self.nodes[at];
             (node.ring, node.members, node.is_ready, node.is_settled) = (ring, set, false, false);
             node.votes.handle_sync(self.now, SyncPhase::Init { transitional: &[], members: &members, ring });
+        }
+    }
+
+    fn interrupt(&mut self, ring: Nodes, late: usize, has_announced: bool) {
+        let others = ring & !(1 << late);
+        let told = if has_announced { ring } else { others };
+        self.begin_ring(ring, told);
+        for at in self.each(told) {
+            self.nodes[at].votes.handle_sync(self.now, SyncPhase::Process);
+            self.multicast(at, others);
+        }
+        if has_announced {
+            self.activate(others);
+            (self.nodes[late].ring, self.nodes[late].members) = (RingId::default(), 0);
+        }
+    }
+
+    /// Delivers what a node has to send. Returns whether there was anything.
+    fn multicast(&mut self, at: usize, receivers: Nodes) -> bool {
+        let mut has_sent = false;
+        while let Some(outgoing) = self.nodes[at].votes.poll_send() {
+            let data: Bytes = [outgoing.head, outgoing.payload].concat().into();
+            let (from, function) = (NodeId(at as u32 + 1), u16::from_le_bytes([data[0], data[1]]));
+            let message = ServiceMessage { from, function, order: ByteOrder::Little, data };
+            self.each(receivers).for_each(|to| self.nodes[to].votes.handle_message(self.now, &message).unwrap());
+            has_sent = true;
+        }
+        has_sent
+    }
+
+    fn activate(&mut self, members: Nodes) {
+        for at in self.each(members) {
+            self.nodes[at].votes.handle_sync(self.now, SyncPhase::Activate);
+            self.nodes[at].is_settled = true;
         }
     }
 
@@ -304,19 +383,9 @@ impl World {
         let node = &mut self.nodes[at];
         let was_ready = node.is_ready;
         node.is_ready = was_ready || node.votes.handle_sync(now, SyncPhase::Process) == Progress::Done;
-        let mut moved = node.is_ready != was_ready;
-        while let Some(outgoing) = self.nodes[at].votes.poll_send() {
-            let data: Bytes = [outgoing.head, outgoing.payload].concat().into();
-            let (from, function) = (NodeId(at as u32 + 1), u16::from_le_bytes([data[0], data[1]]));
-            let message = ServiceMessage { from, function, order: ByteOrder::Little, data };
-            self.each(members).for_each(|to| self.nodes[to].votes.handle_message(now, &message).unwrap());
-            moved = true;
-        }
+        let mut moved = (node.is_ready != was_ready) | self.multicast(at, members);
         if !self.nodes[at].is_settled && self.each(members).all(|other| self.nodes[other].is_ready) {
-            for other in self.each(members) {
-                self.nodes[other].votes.handle_sync(now, SyncPhase::Activate);
-                self.nodes[other].is_settled = true;
-            }
+            self.activate(members);
             moved = true;
         }
         // The device has to learn of the ring before the synchronisation can go on.
@@ -347,6 +416,9 @@ impl World {
                     self.counter += 1;
                     node.connection = Some(ClientId(self.counter));
                     node.to_arbiter.push_back((ClientId(self.counter), Some(Bytes::new())));
+                }
+                DeviceOutput::Check => {
+                    node.device.as_mut().unwrap().handle_input(now, DeviceInput::Checked(node.passes_heuristics));
                 }
                 DeviceOutput::Disconnect => node.close(),
                 DeviceOutput::Send(bytes) => node.to_arbiter.extend(node.connection.map(|id| (id, Some(bytes)))),
