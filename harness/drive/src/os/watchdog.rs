@@ -51,6 +51,8 @@ const STAND_IN: &str = "METRONOME_TEST_WATCHDOG";
 const FIRST: (u64, u64) = (10, 130);
 /// `WDIOF_MAGICCLOSE` in the options of a device.
 const MAGIC_CLOSE: u32 = 0x0100;
+/// The identity of a driver that has Magic Close, but does not report it (Documentation/driver-api/ipmi.rst).
+const IPMI: &str = "IPMI";
 /// `WDIOF_ALARMONLY`: the expiry raises an alarm instead of a reboot (linux/watchdog.h).
 const ALARM_ONLY: u32 = 0x0400;
 const ONLY_ALARMS: &str = "its driver only raises an alarm (WDIOF_ALARMONLY), so it resets nothing: use another device";
@@ -112,11 +114,17 @@ impl Watchdog {
     /// Whether the watchdog resets the machine also if the node's process ends without having left. Only then can other
     /// nodes rely on it.
     pub fn outlives_node(&self) -> bool {
-        let magic_close = match &self.device {
-            Device::Kernel(device) => device.is_option_supported(&OptionFlags::MagicClose).ok(),
-            Device::StandIn(_) => Some(self.about.has_magic_close().unwrap_or(true)),
+        let (magic_close, identity) = match &self.device {
+            Device::Kernel(device) => {
+                (device.is_option_supported(&OptionFlags::MagicClose).ok(), device.get_driver_identity().ok())
+            }
+            Device::StandIn(_) => {
+                (Some(self.about.has_magic_close().unwrap_or(true)), self.about.attribute("identity"))
+            }
         };
-        magic_close.or_else(|| self.about.has_magic_close()).unwrap_or(false) || self.about.has_no_way_out()
+        magic_close.or_else(|| self.about.has_magic_close()).unwrap_or(false)
+            || identity.is_some_and(|identity| identity.trim_end_matches('\0') == IPMI)
+            || self.about.has_no_way_out()
     }
 
     /// Has `launch` start a process that feeds it if it cannot be stopped.
@@ -424,6 +432,8 @@ mod tests {
         assert!(relied_on(&[("nowayout", "0"), ("options", "0x8180")]), "softdog");
         assert!(!relied_on(&[("nowayout", "0"), ("options", "0x8080")]), "without Magic Close");
         assert!(relied_on(&[("nowayout", "1"), ("options", "0x8080")]), "nothing stops it");
+        assert!(relied_on(&[("identity", "IPMI\0\0"), ("options", "0x0")]), "Magic Close that is not reported");
+        assert!(!relied_on(&[("identity", "iTCO_wdt"), ("options", "0x0")]), "another driver without options");
     }
 
     #[test]
