@@ -33,6 +33,15 @@ StandardError=journal
 [Install]
 WantedBy=multi-user.target
 """
+ARBITER = """[Service]
+ExecStart={program} -f -s off
+Restart=on-failure
+RuntimeDirectory=corosync-qnetd
+[Install]
+WantedBy=multi-user.target
+"""
+# A node may not change its priority or its control group.
+UNPRIVILEGED = "system {\nsched_rr: no\nmove_to_root_cgroup: no\n}\n"
 
 
 class Watchdog:
@@ -89,6 +98,37 @@ class Booted(Lab12):
         thread.start()
         self._cleanup.callback(thread.join)
         self._cleanup.callback(ended.set)
+
+    def add_sbd(self, i: int, is_ours: bool, disk: str = "") -> None:
+        """Gives a node's watchdog to sbd, and enables that."""
+        settings = (f"SBD_WATCHDOG_DEV={self.watchdogs[i].path}\nSBD_WATCHDOG_TIMEOUT={self.watchdog_seconds}\n"
+                    "SBD_PACEMAKER=yes\nSBD_SYNC_RESOURCE_STARTUP=yes\nSBD_MOVE_TO_ROOT_CGROUP=no\n"
+                    "SBD_TIMEOUT_ACTION=noflush,reboot\nMETRONOME_TEST_WATCHDOG=1\n")
+        # A pipe has no timeout to set, so sbd needs -T. With that in SBD_OPTS our node would not rely on it, while
+        # Pacemaker does not recognise an sbd that has another path.
+        if is_ours:
+            self.must(i, "mv /usr/sbin/sbd /usr/lib/sbd")
+            self.write(i, "/usr/sbin/sbd", '#!/bin/sh\nexec /usr/lib/sbd -T "$@"\n')
+        else:
+            settings += "SBD_OPTS=-T\n"
+        self.write(i, "/etc/default/sbd", settings + (f"SBD_DEVICE={disk}\n" if disk else ""))
+        self.must(i, "SYSTEMCTL_SKIP_SYSV=1 systemctl enable sbd")
+
+    def add_watchdog(self, i: int) -> None:
+        """Gives a node's watchdog to our node itself."""
+        options = f"--watchdog {self.watchdogs[i].path} --watchdog-timeout {self.watchdog_seconds}"
+        self.write(i, "/etc/default/metronome", f"NODE_OPTIONS={options}\nMETRONOME_TEST_WATCHDOG=1\n")
+
+    def add_arbiter(self, is_ours: bool) -> None:
+        """Enables the unit `arbiter` on n3."""
+        program = "/usr/sbin/metronome corosync-qnetd" if is_ours else "/usr/bin/corosync-qnetd"
+        self.write(3, "/etc/systemd/system/arbiter.service", ARBITER.format(program=program))
+        self.must(3, "systemctl enable arbiter")
+
+    def device(self, has_sbd: bool) -> str:
+        """For the section `quorum`, with that arbiter. sbd does not start if `sync_timeout` exceeds its own timeout."""
+        timers = f"timeout: {400 * self.watchdog_seconds}\nsync_timeout: {1000 * self.watchdog_seconds}\n" * has_sbd
+        return f"device {{\nmodel: net\nvotes: 1\n{timers}net {{\nhost: 10.97.0.3\ntls: off\nalgorithm: ffsplit\n}}\n}}"
 
     def _serve(self, ended: threading.Event) -> None:
         while not ended.wait(0.1):

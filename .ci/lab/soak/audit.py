@@ -1,7 +1,6 @@
 """What has to hold after each operation."""
 import threading
 import time
-from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
 from xml.etree import ElementTree
@@ -82,7 +81,7 @@ class Auditor:
         if len(configurations) != 1:
             return "all members have the same configuration"
         promise = f'name="watchdog" value="{2 * c.watchdog_seconds}"'
-        if c.is_ours and c.shape == "three" and configurations.pop().count(promise) != len(c.members):
+        if c.is_ours and c.has_watchdogs and configurations.pop().count(promise) != len(c.members):
             return "all members count as reset when they are lost"
         return None
 
@@ -95,7 +94,7 @@ class Auditor:
         c = self.c
         yield from effects.faults
         yield from (f"a service was stopped on n{i}" for i in effects.stopped_on - set(t.may_stop_on))
-        for i in Counter(i for i, _ in switched_off) - Counter(t.may_be_fenced):
+        for i in t.needless(switched_off):
             yield f"n{i} was {' and '.join(how for node, how in switched_off if node == i)}"
         for failure in self._status(1).iter("failure"):
             if failure.attrib["op_key"].split("_")[0] not in t.may_fail:

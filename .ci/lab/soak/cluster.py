@@ -4,14 +4,16 @@ from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
-from ..booted import Booted
+from ..booted import UNPRIVILEGED, Booted
 from ..host import SCRIPTS, Failure, needs
 from ..namespaces import CONF
 from .ledger import Ledger
 
-STACKS = ("metronome", "pacemaker")
-# Three nodes with diskless sbd, or two with a power switch and an arbiter on n3.
-SHAPES = ("three", "arbiter")
+# "built-in" is ours with `--watchdog`, where the others have diskless sbd.
+STACKS = ("metronome", "built-in", "pacemaker")
+# Three nodes with watchdogs, or two with an arbiter on n3 and either a power switch or watchdogs.
+SHAPES = ("three", "arbiter", "arbiter-watchdog")
+TOKEN_MS = 5000
 HOME = {"web": 1, "vm": 2}
 PATIENCE = 240  # seconds for any one step
 
@@ -35,14 +37,6 @@ location vm-home vm 20: n2
 location vm-second vm 10: n1
 """
 SWITCH = 'primitive power stonith:fence_booted params pcmk_host_list="n1 n2" op monitor interval=60s'
-DEVICE = "device {\nmodel: net\nvotes: 1\nnet {\nhost: 10.97.0.3\ntls: off\nalgorithm: ffsplit\n}\n}"
-ARBITER = """[Service]
-ExecStart={program} -f -s off
-Restart=on-failure
-RuntimeDirectory=corosync-qnetd
-[Install]
-WantedBy=multi-user.target
-"""
 
 
 class Cluster(Booted):
@@ -50,10 +44,11 @@ class Cluster(Booted):
 
     def __init__(self, stack: str, shape: str) -> None:
         super().__init__(3)
-        self.is_ours, self.shape = stack == "metronome", shape
-        self.members = [1, 2, 3] if shape == "three" else [1, 2]
+        self.stack, self.is_ours = stack, stack != "pacemaker"
+        self.has_arbiter, self.has_watchdogs = shape != "three", shape != "arbiter"
+        self.members = [1, 2] if self.has_arbiter else [1, 2, 3]
         # Our node has the client of the arbiter built in.
-        self.units = ["corosync", *["corosync-qdevice"] * (shape == "arbiter" and not self.is_ours), "pacemaker"]
+        self.units = ["corosync", *["corosync-qdevice"] * (self.has_arbiter and not self.is_ours), "pacemaker"]
 
     def _set_up(self) -> None:
         needs("sbd", "crmsh", "corosync-qdevice", "corosync-qnetd")
@@ -62,36 +57,27 @@ class Cluster(Booted):
         if self.is_ours:
             self.in_place()
         self.agent("service", (SCRIPTS / "slow-service").read_text())
-        conf = self.conf(self.members, "token: 5000", DEVICE if self.shape == "arbiter" else "",
-                         "system {\nsched_rr: no\nmove_to_root_cgroup: no\n}\n")
+        self.write_conf()
+        for i in self.members if self.has_watchdogs else []:
+            if self.stack == "built-in":
+                self.add_watchdog(i)
+            else:
+                self.add_sbd(i, self.is_ours)
+        if self.has_arbiter:
+            self.add_arbiter(self.is_ours)
+
+    def write_conf(self, token_ms: int = TOKEN_MS) -> None:
+        device = self.device(self.has_watchdogs and self.stack != "built-in") if self.has_arbiter else ""
+        conf = self.conf(self.members, f"token: {token_ms}", device, UNPRIVILEGED)
         for i in self.members:
             self.write(i, CONF, conf)
-            if self.shape == "three":
-                self._install_sbd(i)
-        if self.shape == "arbiter":
-            program = "/usr/sbin/metronome corosync-qnetd" if self.is_ours else "/usr/bin/corosync-qnetd"
-            self.write(3, "/etc/systemd/system/arbiter.service", ARBITER.format(program=program))
-            self.must(3, "systemctl enable arbiter")
-
-    def _install_sbd(self, i: int) -> None:
-        settings = (f"SBD_WATCHDOG_DEV={self.watchdogs[i].path}\nSBD_WATCHDOG_TIMEOUT={self.watchdog_seconds}\n"
-                    "SBD_PACEMAKER=yes\nSBD_SYNC_RESOURCE_STARTUP=yes\nSBD_MOVE_TO_ROOT_CGROUP=no\n"
-                    "SBD_TIMEOUT_ACTION=noflush,reboot\nMETRONOME_TEST_WATCHDOG=1\n")
-        # A pipe has no timeout to set, so sbd needs -T. With that in SBD_OPTS our node would not rely on it, while
-        # Pacemaker does not recognise an sbd that has another path.
-        if self.is_ours:
-            self.must(i, "mv /usr/sbin/sbd /usr/lib/sbd")
-            self.write(i, "/usr/sbin/sbd", '#!/bin/sh\nexec /usr/lib/sbd -T "$@"\n')
-        self.write(i, "/etc/default/sbd", settings + "SBD_OPTS=-T\n" * (not self.is_ours))
-        self.must(i, "SYSTEMCTL_SKIP_SYSV=1 systemctl enable sbd")
 
     def form(self) -> None:
         self.start_cluster(*self.members)
         self.wait(lambda: len(self.online()) == len(self.members), "a new cluster forms")
-        has_sbd = self.shape == "three"
-        text = RESOURCES.format(agent=f"ocf:lab:service params folder={self.folder}",
-                                watchdog=f"stonith-watchdog-timeout={2 * self.watchdog_seconds}" if has_sbd else "")
-        self.must(1, "crm -F configure load update -", text if has_sbd else text + SWITCH)
+        watchdog = f"stonith-watchdog-timeout={2 * self.watchdog_seconds}" if self.has_watchdogs else ""
+        text = RESOURCES.format(agent=f"ocf:lab:service params folder={self.folder}", watchdog=watchdog)
+        self.must(1, "crm -F configure load update -", text if self.has_watchdogs else text + SWITCH)
 
     def has_lost_power(self, i: int) -> None:
         self.ledger.add(f"{time.time()} n{i} machine power ends")
@@ -105,7 +91,7 @@ class Cluster(Booted):
 
     def start_cluster(self, *nodes: int) -> None:
         """Boots the nodes that are off, and starts the cluster's units without waiting for them."""
-        if self.shape == "arbiter":
+        if self.has_arbiter:
             self.boot(3)
         self.at_once(nodes, self.boot)
         self.at_once(nodes, lambda i: self.run(i, f"systemctl start --no-block {' '.join(self.units)}"))

@@ -1,10 +1,11 @@
 """The operations. Each begins with the primary and web on n1, and vm on n2. Afterwards all nodes are started."""
 import random
 import time
+from collections import Counter
 from collections.abc import Callable
 from typing import TypeVar
 
-from .cluster import HOME, Cluster
+from .cluster import HOME, TOKEN_MS, Cluster
 
 T = TypeVar("T")
 
@@ -30,10 +31,14 @@ class Trial:
         self.choices.append(order)
         return order
 
+    def needless(self, switched_off: list[tuple[int, str]]) -> Counter[int]:
+        """How often each node was fenced or reset without cause."""
+        return Counter(i for i, _ in switched_off) - Counter(self.may_be_fenced)
+
 
 Operation = Callable[[Cluster, Trial], None]
 OPERATIONS: dict[str, Operation] = {}
-ONLY_FOR = {"arbiter-outage": "arbiter"}
+NOT_FOR = {("arbiter-restart", "three"), ("arbiter-outage", "three")}
 
 
 def operation(function: Operation) -> Operation:
@@ -152,17 +157,28 @@ def maintenance(c: Cluster, t: Trial) -> None:
     c.must(t.victim, "crm_attribute --name maintenance-mode --delete")
 
 
-@operation
-def reattach(c: Cluster, t: Trial) -> None:
-    """All members restart under services that they do not manage."""
+def restart_unmanaged(c: Cluster, t: Trial, nodes: list[int], pause: float) -> None:
     option, value = t.choose(("--name maintenance-mode", "true"), ("--type rsc_defaults --name is-managed", "false"))
     c.must(t.witness, f"crm_attribute {option} --update {value} && crm_resource --wait")
-    c.stop_cluster(*c.members)
-    c.start_cluster(*c.members)
+    c.stop_cluster(*nodes)
+    time.sleep(pause)
+    c.start_cluster(*nodes)
     count = "crm_mon --output-as=xml | grep -c '<node .* online=\"true\".* pending=\"false\"'"
     c.wait(lambda: c.run(t.witness, count).stdout.strip() == str(len(c.members)), "all members rejoin")
     time.sleep(3)
     c.must(t.witness, f"crm_resource --wait && crm_attribute {option} --delete")
+
+
+@operation
+def reattach(c: Cluster, t: Trial) -> None:
+    """All members restart under services that they do not manage."""
+    restart_unmanaged(c, t, c.members, 0)
+
+
+@operation
+def stop_in_maintenance(c: Cluster, t: Trial) -> None:
+    """One member leaves its services running, for longer than a watchdog would wait."""
+    restart_unmanaged(c, t, [t.victim], 1.5 * c.watchdog_seconds)
 
 
 @operation
@@ -210,16 +226,28 @@ def split(c: Cluster, t: Trial) -> None:
 
 @operation
 def refresh(c: Cluster, t: Trial) -> None:
-    c.must(t.victim, t.choose("crm_resource --refresh", "crm_resource --refresh --resource dbs", "corosync-cfgtool -R"))
+    c.must(t.victim, t.choose("crm_resource --refresh", "crm_resource --refresh --resource dbs"))
     time.sleep(2)
 
 
 @operation
+def reload(c: Cluster, t: Trial) -> None:
+    """All members read corosync.conf again, perhaps with another token timeout, and then with the usual one."""
+    for token_ms in t.choose(TOKEN_MS, 3000, 8000), TOKEN_MS:
+        c.write_conf(token_ms)
+        c.must(t.victim, "corosync-cfgtool -R")
+        time.sleep(1.5 * c.watchdog_seconds if c.has_watchdogs else 2)
+
+
+@operation
+def arbiter_restart(c: Cluster, t: Trial) -> None:
+    c.must(3, "systemctl restart arbiter")
+    time.sleep(2 * c.watchdog_seconds)
+
+
+@operation
 def arbiter_outage(c: Cluster, t: Trial) -> None:
-    if t.choose("restart", "power cut") == "restart":
-        c.must(3, "systemctl restart arbiter")
-    else:
-        c.power_off(3)
+    c.power_off(3)
     time.sleep(t.choose(2, 15))
     c.boot(3)
     time.sleep(5)

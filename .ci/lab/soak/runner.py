@@ -10,6 +10,7 @@ import signal
 import tempfile
 import threading
 import time
+from collections import Counter
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
@@ -19,7 +20,7 @@ from ..settings import packages
 from .audit import GROWTH, Auditor
 from .cluster import SHAPES, STACKS, Cluster
 from .ledger import Effects
-from .operations import ONLY_FOR, OPERATIONS, Trial
+from .operations import NOT_FOR, OPERATIONS, Trial
 
 # What may be more than with Pacemaker, for the reasons in docs/differences.md.
 EXPECTED = {("maintenance", "moves")}
@@ -32,6 +33,7 @@ class Outcome:
     fencings: int
     faults: list[str]
     has_recovered: bool
+    needless: int = 0  # resets and fencings that the operation does not explain
 
     def counts(self) -> dict[str, int]:
         return {"fencings": self.fencings, "moves": self.effects.moves, "interruptions": self.effects.interruptions}
@@ -46,7 +48,7 @@ class Soak:
 
     def name_of(self, number: int) -> str:
         """Each round has every operation once."""
-        names = [name for name in self.options.only or OPERATIONS if ONLY_FOR.get(name, self.shape) == self.shape]
+        names = [name for name in self.options.only or OPERATIONS if (name, self.shape) not in NOT_FOR]
         lap, place = divmod(number, len(names))
         return random.Random(f"{self.options.seed} {self.shape} {lap}").sample(names, len(names))[place]
 
@@ -74,14 +76,17 @@ class Soak:
             with auditor.writing(t.choose(0, 0, 8)):
                 OPERATIONS[name](c, t)
             auditor.settle()
-            outcome.effects, outcome.fencings = c.ledger.take_effects(), len(c.switched_off)
+            outcome.effects = c.ledger.take_effects()
             faults += auditor.faults(t, outcome.effects, c.switched_off)
             outcome.has_recovered = True
         except AssertionError as error:
             faults += [str(error), *c.ledger.take_effects().faults]
+        # A reset can also be the reason why the operation has not ended.
+        outcome.fencings, outcome.needless = len(c.switched_off), t.needless(c.switched_off).total()
         counts = ", ".join(f"{count} {what}" for what, count in outcome.counts().items())
         print(f"{self.stack} {self.shape} {number} {name} {t.choices}: {'FAILED' if faults else 'ok'} "
-              f"in {time.time() - began:.0f} s, {counts}, {outcome.effects.seconds_down:.0f} s down"
+              f"in {time.time() - began:.0f} s, {counts}, {outcome.needless} needless resets, "
+              f"{outcome.effects.seconds_down:.0f} s down"
               + "".join(f"\n    {fault}" for fault in faults[:8]), flush=True)
         self.save(f"{number}-{name}", began, c, auditor)
         c.switched_off.clear()
@@ -104,7 +109,8 @@ def differences(ours: Soak, theirs: Soak) -> Iterable[str]:
         here, there = ours.outcomes[number], theirs.outcomes[number]
         for what, count in here.counts().items():
             if there.has_recovered and count > there.counts()[what] and (here.name, what) not in EXPECTED:
-                yield f"{ours.shape} {number} {here.name}: {count} {what}, with Pacemaker {there.counts()[what]}"
+                yield (f"{ours.stack} {ours.shape} {number} {here.name}: {count} {what}, "
+                       f"with Pacemaker {there.counts()[what]}")
 
 
 def report(soaks: dict[tuple[str, str], Soak]) -> bool:
@@ -112,12 +118,15 @@ def report(soaks: dict[tuple[str, str], Soak]) -> bool:
     wrong: list[str] = []
     for (stack, shape), soak in soaks.items():
         outcomes = soak.outcomes.values()
-        failed = [f"{shape} {number} {it.name}: {it.faults[0]}" for number, it in soak.outcomes.items() if it.faults]
+        failed = [f"{stack} {shape} {number} {it.name}: {it.faults[0]}"
+                  for number, it in soak.outcomes.items() if it.faults]
         print(f"{stack} {shape}: {len(outcomes)} operations, {len(failed)} failed, "
               f"{sum(it.fencings for it in outcomes)} fencings, {sum(it.effects.moves for it in outcomes)} moves, "
               f"{sum(it.effects.interruptions for it in outcomes)} interruptions, "
               f"{sum(it.effects.seconds_down for it in outcomes):.0f} s down")
-        if stack == "metronome":
+        resets = Counter(it.name for it in outcomes for _ in range(it.needless))
+        print(f"    needless resets: {', '.join(f'{count} in {name}' for name, count in resets.items()) or 'none'}")
+        if stack != "pacemaker":
             wrong += [*failed, *(differences(soak, soaks["pacemaker", shape]) if ("pacemaker", shape) in soaks else [])]
     print("".join(f"WRONG: {line}\n" for line in wrong), end="")
     return not wrong
@@ -127,8 +136,9 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("binary", metavar="BINARY", help="metronome, with the feature pacemaker-remote")
     parser.add_argument("--packages", metavar="DIR", help="our packages; by default they are built from BINARY")
-    parser.add_argument("--stacks", nargs="+", choices=STACKS, default=STACKS[:1], help="by default only ours")
-    parser.add_argument("--shapes", nargs="+", choices=SHAPES, default=SHAPES, help="they all run at the same time")
+    parser.add_argument("--stacks", nargs="+", choices=STACKS, default=STACKS[:1], help="by default the first")
+    parser.add_argument("--shapes", nargs="+", choices=SHAPES, default=SHAPES[:2],
+                        help="by default the first two; they all run at the same time")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--first", type=int, default=0, help="the number of the first operation")
     parser.add_argument("--count", type=int, default=100, help="how many operations each cluster gets")
