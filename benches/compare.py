@@ -22,7 +22,7 @@ BASELINE = "0.6.0"
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("groups", nargs="*", metavar="GROUP", help=f"any of {', '.join(GROUPS)}; by default all")
-    parser.add_argument("--rounds", type=int, metavar="N", help="by default 5, and 3 for failover and etcd")
+    parser.add_argument("--rounds", type=int, metavar="N", help="by default 5, and 3 for failover, watchdog and etcd")
     parser.add_argument("--baseline", action="store_true",
                         help=f"also measure release {BASELINE}, and mark rows that are over 10 %% worse")
     parser.add_argument("--prebuilt", type=Path, metavar="PATH",

@@ -16,12 +16,15 @@ PEERS = ROOT / "benches/peers"
 # Programs and files, by the Debian package that has them.
 PACKAGES = {
     "corosync": "corosync",
+    "corosync-qdevice": "corosync-qdevice",
+    "corosync-qnetd": "corosync-qnetd",
     "etcd-server": "etcd",
     "gcc": "cc",
     "iproute2": "ip",
     "pacemaker": "pacemakerd",
     "pacemaker-cli-utils": "crm_simulate",
     "pacemaker-resource-agents": "/usr/lib/ocf/resource.d/pacemaker/Dummy",
+    "sbd": "sbd",
 }
 
 
@@ -45,6 +48,19 @@ def failover(metronome: Path, with_peer: bool) -> tuple[Figures, Figures]:
         return {Row(label, "s"): _numbers(f"^{name} #", text)[0] for name, label in failures.items()}
 
     return side("metronome"), side("pacemaker") if with_peer else {}
+
+
+def watchdog(metronome: Path, with_peer: bool) -> tuple[Figures, Figures]:
+    def seconds(stack: str, shape: str) -> float:
+        return _numbers("^power-loss #", benchmark(PEERS / "watchdog_failover.py", metronome, stack, shape))[0]
+
+    ours, theirs = {}, {}
+    for shape, nodes in {"three": "three nodes", "arbiter": "two nodes and an arbiter"}.items():
+        rows = {"built-in": Row(f"{nodes}, built-in watchdog", "s"), "sbd": Row(f"{nodes}, diskless sbd", "s")}
+        ours.update({row: seconds(stack, shape) for stack, row in rows.items()})
+        if with_peer:
+            theirs.update(dict.fromkeys(rows.values(), seconds("pacemaker", shape)))
+    return ours, theirs
 
 
 def scheduler(metronome: Path, with_peer: bool) -> tuple[Figures, Figures]:
@@ -140,9 +156,11 @@ class Group:
 
 _RING = "corosync", "gcc", "iproute2"
 _CLUSTER = "corosync", "iproute2", "pacemaker", "pacemaker-cli-utils", "pacemaker-resource-agents"
-# The rounds of `failover` and `etcd` take a minute each.
+_WATCHDOG = *_CLUSTER, "corosync-qdevice", "corosync-qnetd", "sbd"
+# The rounds of `failover` and `etcd` take a minute each, and those of `watchdog` six.
 GROUPS = {
     "failover": Group(failover, "Failover", "Pacemaker", rounds=3, packages=_CLUSTER, needs_root=True),
+    "watchdog": Group(watchdog, "Failover with watchdogs", "Pacemaker", rounds=3, packages=_WATCHDOG, needs_root=True),
     "scheduler": Group(scheduler, "Scheduler", "Pacemaker", packages=("pacemaker-cli-utils",)),
     "ring": Group(ring, "Ring", "Corosync", packages=_RING, needs_root=True),
     "libcpg": Group(libcpg, "Through Corosync's libraries", "Corosync", packages=_RING, needs_root=True),
