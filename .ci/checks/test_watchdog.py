@@ -123,6 +123,24 @@ class Watchdog(unittest.TestCase):
         self.assertEqual(self.resets(), [1])
         self.assertEqual(len(self.hosts()), 1)
 
+    def survives_loss_of_n2(self) -> None:
+        self.lab.power_off(2)
+        try:
+            self.stays_on(1)
+            self.assertTrue(self.is_armed(1))
+            self.until(lambda: self.lab.succeeds(1, "crm_mon -1 | grep 'OFFLINE: .*n2'"), "n2 counts as reset")
+            self.stays_on(1, seconds=1)
+        finally:
+            self.lab.power_on(2)
+
+    def test_loss_of_another_node_resets_nobody(self) -> None:
+        self.cluster()
+        self.survives_loss_of_n2()
+
+    def test_loss_of_the_peer_resets_nobody_beside_an_arbiter(self) -> None:
+        self.cluster(arbiter=True)
+        self.survives_loss_of_n2()
+
     def test_shutdown_unknown_to_the_peer_stops_resources(self) -> None:
         self.cluster(arbiter=True)
         self.stop(2)
