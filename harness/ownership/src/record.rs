@@ -317,6 +317,11 @@ impl Record {
         self.nodes.difference(&self.view.members).filter(|node| !self.table.in_sync.contains_key(*node))
     }
 
+    /// The nodes that are known to be no in-sync replicas.
+    pub fn accounted(&self) -> impl Iterator<Item = &Name> {
+        self.table.in_sync.iter().filter(|(_, in_sync)| !**in_sync).map(|(node, _)| node)
+    }
+
     /// The machines that have a claim on a resource, some perhaps more than once.
     pub fn owners(&self, resource: &str) -> impl Iterator<Item = &Name> {
         self.table.claims_on(resource).map(|(_, claim)| &claim.machine)

@@ -226,7 +226,12 @@ impl NodeConfig {
         *self.formats.end() == PACEMAKERS
     }
 
-    /// The options of votequorum, if that is the quorum provider.
+    /// The options of votequorum that are in effect.
+    pub(crate) fn quorum_options(&self) -> Option<quorum::Options> {
+        self.quorum(0).ok()?
+    }
+
+    /// The same, or why they are refused.
     fn quorum(&self, tracked: u32) -> Result<Option<quorum::Options>, NodeError> {
         if self.totem.quorum.provider.as_deref() != Some("corosync_votequorum") {
             return Ok(None);

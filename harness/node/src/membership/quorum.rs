@@ -43,10 +43,9 @@ impl Membership {
     }
 
     fn tie_breaker(&self, config: &NodeConfig) -> Option<NodeId> {
-        let (options, members) = (&config.totem.quorum, self.members.iter().copied());
-        let is_on =
-            options.auto_tie_breaker && config.totem.nodes.iter().filter(|it| it.votes % 2 == 1).count() % 2 == 0;
-        match TieBreaker::parse(options.auto_tie_breaker_node.as_deref().unwrap_or("lowest")).filter(|_| is_on)? {
+        let members = self.members.iter().copied();
+        let is_even = config.totem.nodes.iter().filter(|it| it.votes % 2 == 1).count() % 2 == 0;
+        match config.quorum_options().filter(|_| is_even)?.tie_breaker {
             TieBreaker::Off => None,
             TieBreaker::Lowest => members.min(),
             TieBreaker::Highest => members.max(),

@@ -11,6 +11,7 @@ use cib_core::xml::Document;
 use harness_ownership::{Name, View};
 use policy_core::PlanContext;
 use policy_core::coordinator::controller::{NodeId, State};
+use std::collections::BTreeSet;
 
 impl Ownership {
     /// The configuration has changed.
@@ -40,12 +41,19 @@ impl Ownership {
     pub(crate) fn update_quorum(&mut self, cx: &Context<'_>) {
         let has_quorum = cx.may_act();
         if !has_quorum && self.record.is_in_sync() && self.fencing_is_survivable(cx) {
+            self.absences.handle_resignation(self.down_nodes());
             self.record.leave();
         }
         self.record.handle_quorum(has_quorum);
     }
 
-    fn fencing_is_survivable(&mut self, cx: &Context<'_>) -> bool {
+    /// The members that the record knows to be no in-sync replicas.
+    pub(crate) fn down_nodes(&self) -> BTreeSet<NodeId> {
+        self.record.accounted().filter_map(|node| member_id(node)).collect()
+    }
+
+    /// Whether a node may still be up after it was fenced.
+    pub(crate) fn fencing_is_survivable(&mut self, cx: &Context<'_>) -> bool {
         is_relied_on(cx) || self.limits(cx).has_unfencing
     }
 
@@ -146,6 +154,11 @@ impl Ownership {
         let is_in_sync = self.record.is_in_sync();
         debug_assert!(!is_in_sync || !(self.is_shutting_down || self.is_ping), "nobody would fence this replica");
         debug_assert!(!is_in_sync || self.is_shared(), "a member without a record has seen none of its claims");
+        if cx.is_quorate() && self.record.is_settled() {
+            let is_down = |node: &&Name| member_id(node).is_some_and(|id| self.absences.is_still_down(cx, id));
+            let down: Vec<Name> = self.record.unknown().filter(is_down).cloned().collect();
+            down.into_iter().for_each(|node| self.record.excuse(node));
+        }
         self.join_replicas(cx, fencer, connections);
         if !cx.is_dc() {
             self.show_handovers(cx, &Default::default());

@@ -1,5 +1,6 @@
 //! Passes every operation through the ownership record, and feeds that with the membership and fencing ([OW-1]).
 
+mod absences;
 mod duplicates;
 mod histories;
 mod holdings;
@@ -11,6 +12,8 @@ mod refusals;
 mod removals;
 mod sharing;
 mod unseen_remotes;
+
+pub(crate) use absences::Absences;
 
 use self::limits::Limits;
 use self::refusals::Refusals;
@@ -51,6 +54,7 @@ pub(crate) struct Ownership {
     leaving: BTreeSet<NodeId>,
     /// Set from a transitional configuration until the new ring is synchronised.
     is_ring_changing: bool,
+    pub(crate) absences: Absences,
     /// The record was off, and this node has not been an in-sync replica since.
     is_taking_over: bool,
     is_shutting_down: bool,
@@ -118,6 +122,7 @@ impl Ownership {
             reported_in_sync: BTreeSet::new(),
             leaving: BTreeSet::new(),
             is_ring_changing: false,
+            absences: Absences::default(),
             is_taking_over: false,
             is_shutting_down: false,
             is_ping: false,

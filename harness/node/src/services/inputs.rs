@@ -202,6 +202,7 @@ impl Services {
                 self.with_watchdog(now, |it, cx| it.handle_pause(cx, Duration::from_millis(ms)));
             }
             Ring::PersistRingSequence(sequence) => {
+                self.ownership.absences.note_stored_sequence(sequence);
                 self.outputs.extend(storage::ring_steps(sequence).map(Output::Persist).map(EventOr::Output));
             }
             Ring::Configuration(change) => self.configuration(now, &change),

@@ -78,6 +78,7 @@ impl Services {
                 self.compare_copies(now);
             }
         }
+        self.ownership.absences.handle_quorum(&context!(self, now));
         self.ownership.resume();
         self.begin_ownership_view();
         self.quorum_of_cib(now);
@@ -101,6 +102,7 @@ impl Services {
             self.fencing.handle_quorum_change(&context!(self, now));
         }
         self.quorum_of_cib(now);
+        self.ownership.absences.handle_quorum(&context!(self, now));
         self.ownership.update_quorum(&context!(self, now));
         if changed {
             self.with_watchdog(now, Watchdog::handle_quorum_change);
@@ -157,6 +159,7 @@ impl Services {
         self.repeat_shutdown_request(joined);
         self.with_machines(now, |it, cx, claims| it.cancel_announcements(cx, claims, left));
         self.with_fencing(now, |it, _, _| it.handle_group(now, joined, left));
+        self.ownership.absences.handle_departures(left);
         self.ownership.note_departures(left.iter().copied());
         self.update_voters();
         self.compare_copies(now);

@@ -47,6 +47,7 @@ impl Services {
         while self.with_ownership(now, |it, cx, watchdog| it.advance(cx, watchdog, is_leaving)) {
             busy = true;
         }
+        self.controller.set_down(self.ownership.down_nodes());
         busy
     }
 

@@ -4,6 +4,7 @@ use super::Services;
 use crate::Wish;
 use crate::context::Context;
 use crate::shutdown::{Conditions, Hindrance, Output, Shutdown};
+use crate::storage::QUORUMS_FILE;
 use crate::watchdog::Watchdog;
 use crate::wire::Envelope;
 use agents::executor;
@@ -30,7 +31,12 @@ impl Services {
                 self.outgoing.push(Wish::WithdrawVotes);
             }
             Output::LeaveGroups => self.outgoing.push(Wish::LeaveGroups),
-            Output::Exit => self.ending = Some(0),
+            Output::Exit => {
+                if self.ownership.fencing_is_survivable(&context!(self, now)) {
+                    self.store_file(QUORUMS_FILE, &self.ownership.absences.history().clone());
+                }
+                self.ending = Some(0);
+            }
         }
     }
 

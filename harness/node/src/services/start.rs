@@ -103,6 +103,9 @@ impl Services {
             (true, 1) => services.join_pacemaker_groups(now),
             (true, _) => services.replica.leave_pacemaker(),
         }
+        // A damaged history only proves nothing.
+        let history = stored.file(storage::QUORUMS_FILE).unwrap_or_default();
+        services.ownership.absences = crate::ownership::Absences::new(history, stored.ring_sequence());
         services.fencer.set_node_ids(services.names().clone());
         services.controller.set_nodes(services.config.whole_cluster());
         services.update_voters();

@@ -117,6 +117,7 @@ impl Services {
 
     /// The ring member needs this sequence on disk.
     pub fn store_ring(&mut self, sequence: u64) {
+        self.ownership.absences.note_stored_sequence(sequence);
         self.storage.store_ring(sequence);
     }
 }

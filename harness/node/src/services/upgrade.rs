@@ -54,11 +54,16 @@ impl Services {
         if let Some(message) = crate::membership::name_announcement(&self.config, &self.attributes) {
             self.broadcast(Envelope::Attributes(message));
         }
-        self.send_message(&Message::Introduction(self.releases.introduction(self.config.life)));
+        let missed = self.ownership.absences.missed();
+        self.send_message(&Message::Introduction(Introduction {
+            missed,
+            ..self.releases.introduction(self.config.life)
+        }));
     }
 
     pub(super) fn take_introduction(&mut self, now: Duration, from: NodeId, introduction: Introduction) {
         let confirmed = introduction.confirmed;
+        self.ownership.absences.handle_report(&context!(self, now), from, &introduction.missed);
         self.releases.introduced(from, introduction);
         if self.releases.is_introduced(from) {
             self.update_failure_detection();

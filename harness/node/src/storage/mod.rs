@@ -23,6 +23,8 @@ const FORMAT_FILE: &str = "format";
 pub(crate) const LEASES_FILE: &str = "ringid.leases";
 /// The part of that which release 0.6.0 reads and writes.
 pub(crate) const DECLARATIONS_FILE: &str = "ringid.watchdogs";
+/// The same for the last quorums of a node that has shut down.
+pub(crate) const QUORUMS_FILE: &str = "ringid.quorums";
 /// The same for the inventory of an embedded node.
 pub(crate) const INVENTORY_FILE: &str = "ringid.inventory";
 /// The members of an embedded node's cluster, once they have changed.
@@ -56,7 +58,8 @@ impl Stored {
                 stored.tracked_votes = stored.number(name, &content).unwrap_or(0);
             } else if name == FORMAT_FILE {
                 stored.format = stored.number(name, &content);
-            } else if [LEASES_FILE, DECLARATIONS_FILE, INVENTORY_FILE, MEMBERS_FILE, STORAGE_NAME_FILE].contains(&name)
+            } else if [LEASES_FILE, QUORUMS_FILE, DECLARATIONS_FILE, INVENTORY_FILE, MEMBERS_FILE, STORAGE_NAME_FILE]
+                .contains(&name)
             {
                 stored.json.insert(name.to_owned(), content);
             } else if !holds_number(name) {

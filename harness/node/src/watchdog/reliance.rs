@@ -116,7 +116,7 @@ impl Watchdog {
             cx.is_beside_pacemaker() || !matches!(self.overlap(cx, true), Overlap::Unbounded { .. });
         let refusal = match (setting, least_setting(cx)) {
             (Setting::Off, _) => None,
-            _ if cx.config.totem.quorum.two_node && !cx.config.totem.quorum.auto_tie_breaker => {
+            _ if cx.config.quorum_options().is_some_and(|it| it.two_node) => {
                 Some("with `two_node` both nodes keep running in a split network".to_owned())
             }
             _ if !self.is_quorum_exclusive => Some("it may keep its quorum in a split network".to_owned()),
@@ -186,42 +186,21 @@ impl Watchdog {
     /// Tells the fencer whose leases count. A node that the list lacks may have quorum by a longer list, and so go on
     /// feeding its watchdog. One that an administrator has removed by a reload counts until this process ends.
     fn update_nodes(&mut self, cx: &Context<'_>) {
-        let listed = cx.config.whole_cluster();
-        let is_open = listed.is_empty();
-        let current = if is_open { self.counted_members(cx) } else { BTreeSet::from_iter(listed) };
-        if !is_open {
-            self.listed.extend(&current);
-        }
-        let (limited, listed) = (&BTreeSet::from_iter(self.limited.keys().cloned()), &self.listed);
-        let [never_listed, mut unlisted] = [&(listed | &current), &current].map(|list| -> BTreeSet<String> {
-            let missing = configured_members(cx.cib()).filter(|(id, _)| !list.contains(id));
-            missing.filter_map(|(_, name)| limited.get(name).cloned()).collect()
-        });
-        self.outbox.push(Output::Nodes(limited - &never_listed));
-        // A node that starts has not seen the others yet.
-        unlisted.retain(|_| !is_open || cx.is_quorate());
+        let current = BTreeSet::from_iter(cx.config.whole_cluster());
+        self.listed.extend(&current);
+        let known = self.limited.iter().filter(|(_, wait)| self.listed.contains(&wait.node));
+        self.outbox.push(Output::Nodes(known.map(|(name, _)| name.clone()).collect()));
+        let unlisted = self.limited.iter().filter(|(_, wait)| !current.contains(&wait.node));
+        let unlisted: BTreeSet<String> = unlisted.map(|(name, _)| name.clone()).collect();
         for name in &unlisted - &self.unlisted {
-            let (problem, remedy) = match is_open {
-                true => ("expected_votes is too low to include it. Until it joins, this node", "Raise expected_votes"),
-                false => ("not in this node's corosync.conf. A node that starts with this list", "Correct the list"),
-            };
             self.outbox.call_attention(format!(
-                "{name} is in the CIB, but {problem} does not rely on the watchdog of {name}, which can block all \
-                resources. {remedy}, or run `{}` if it is off for good",
+                "{name} is in the CIB, but not in this node's corosync.conf. A node that starts with this list does not \
+                rely on the watchdog of {name}, which can block all resources. Correct the list, or run `{}` if it is \
+                off for good",
                 cib_core::quoting::crm_command(&["node", "delete", &name])
             ));
         }
         self.unlisted = unlisted;
-    }
-
-    /// The members that the quorum takes into account if any node may join. That is all of the CIB if `expected_votes`
-    /// covers them or most of them were seen, and otherwise only those that were seen.
-    fn counted_members(&mut self, cx: &Context<'_>) -> BTreeSet<u32> {
-        self.listed.extend(cx.group().iter().chain([&cx.config.id]));
-        let members: BTreeSet<u32> = configured_members(cx.cib()).map(|(id, _)| id).collect();
-        let is_covered = members.len() <= cx.config.totem.quorum.expected_votes as usize
-            || members.intersection(&self.listed).count() * 2 > members.len();
-        if is_covered { members } else { self.listed.clone() }
     }
 
     /// Pacemaker assumes that every lost node is reset, and has no leases. A node that cannot honour the setting

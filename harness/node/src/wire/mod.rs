@@ -204,6 +204,9 @@ impl Message {
                 let count = flags.iter().rposition(|&flag| flag).map_or(0, |last| last + 1);
                 let mut body = encoded(introduction);
                 body.extend(flags[..count].iter().flat_map(encoded));
+                if inventory && !introduction.missed.is_empty() {
+                    body.extend(encoded(&introduction.missed));
+                }
                 frame(stamp, "introduction", &body)
             }
             Message::Confirmation(confirmation) => framed(stamp, "confirmation", confirmation),
@@ -291,6 +294,7 @@ impl Message {
                     concurrent_transitions,
                     ownership,
                     inventory,
+                    missed: fields.next()?.unwrap_or_default(),
                     ..first
                 }))
             }),

@@ -1,6 +1,7 @@
 //! The messages with which members agree on a format.
 
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The number of Pacemaker's protocol among the message formats.
 pub(crate) const PACEMAKERS: u32 = 0;
@@ -34,6 +35,9 @@ pub struct Introduction {
     /// Whether it announces migrations, stores leases, and probes at the end of maintenance. This is the fifth field.
     #[serde(skip)]
     pub(crate) inventory: bool,
+    /// For each other node, a ring after which the sender has had no quorum without it. This is the sixth field.
+    #[serde(skip)]
+    pub(crate) missed: BTreeMap<u32, u64>,
 }
 
 impl Introduction {

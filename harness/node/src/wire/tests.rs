@@ -17,6 +17,7 @@ fn introduction() -> Introduction {
         concurrent_transitions: true,
         ownership: true,
         inventory: true,
+        missed: Default::default(),
     }
 }
 

@@ -184,6 +184,7 @@ pub struct Controller {
     /// The sequence number of the last view; `None` before the first.
     view: Option<u64>,
     quorum: quorum::Quorum,
+    proved_down: std::collections::BTreeSet<NodeId>,
     peers: Peers,
     /// All remote nodes that were ever known, by name.
     remotes: BTreeMap<String, RemoteNode>,
@@ -239,6 +240,7 @@ impl Controller {
             calls: Default::default(),
             view: None,
             quorum: Default::default(),
+            proved_down: Default::default(),
             peers,
             remotes: BTreeMap::new(),
             discovery: Default::default(),

@@ -46,14 +46,22 @@ impl Controller {
         absent.into_iter().for_each(|id| self.forget_shutdown(id));
     }
 
+    /// Names the nodes that are proved to have started nothing since they were last known as down.
+    #[doc(hidden)]
+    pub fn set_down(&mut self, nodes: std::collections::BTreeSet<NodeId>) {
+        self.proved_down = nodes;
+    }
+
     /// A node without quorum may have survived its fencing, and kept an outdated status. So when its partition gains
-    /// quorum, the nodes that it knows as down may be running resources. They are fenced, like unseen ones.
+    /// quorum, the nodes that it knows as down may be running resources. They are fenced like unseen ones, unless that is
+    /// [disproved](Self::set_down).
     pub(super) fn expect_absent_nodes(&mut self) {
         if !(self.quorum.note_plan() && self.settings.is_fencing_survivable()) {
             return;
         }
         let is_unknown = |id| self.peers.get(id).is_none_or(|peer| !peer.online && peer.expected.is_none());
-        let absent: Vec<NodeId> = self.expectations.recorded().filter(|&id| is_unknown(id)).collect();
+        let absent: Vec<NodeId> =
+            self.expectations.recorded().filter(|&id| !self.proved_down.contains(&id) && is_unknown(id)).collect();
         let write = CibWrite::merge("status", |doc, root| {
             for id in &absent {
                 let state = doc.append(root, "node_state");

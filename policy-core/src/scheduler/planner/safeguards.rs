@@ -192,7 +192,7 @@ impl Safeguards {
 
     /// A node takes its votes along, so it waits for the stops on all leaving nodes: those may need quorum. With
     /// watchdogs, a coordinator plans without quorum while the leaving nodes still provide it, and every stop comes first
-    /// ([OW-10.3]).
+    /// ([OW-10.4]).
     fn leave_after_stops(&mut self, m: &Model, graph: &CompactGraph, shutdown: ActionIx) {
         let ends_quorum = m.options.have_watchdog && !m.quorate;
         let actions = || graph.steps.iter().map(action_of);
