@@ -199,6 +199,8 @@ pub struct Declarations {
     sequence: u64,
     known: Stored,
     stored: Stored,
+    /// The longest limit that a later boot may find on the disk. `None` if it may find none.
+    durable_limit: Option<ResetTime>,
     /// The last declaration of this process.
     declared: Option<(Version, Declaration)>,
     /// This node, and those that have stored that declaration.
@@ -217,10 +219,11 @@ impl Declarations {
             let (version, limit) = known.limit.unwrap_or((version, time));
             known.limit = Some((version, time.shortest(Some(limit))));
         }
-        let is_bound = own.is_some_and(|(_, it)| it.is_in_use());
-        let (votes, holders, outputs, rules) = Default::default();
-        let stored = known.clone();
-        Declarations { me, votes, sequence: 0, known, stored, declared: None, holders, is_bound, outputs, rules }
+        // A declaration is sent before it is stored, so the limit may be all that a crash has left of it.
+        let is_bound = known.limit.is_some() || own.is_some_and(|(_, it)| it.is_in_use());
+        let (votes, sequence, declared, holders, outputs, rules) = Default::default();
+        let (stored, durable_limit) = (known.clone(), known.limit.map(|(_, time)| time));
+        Declarations { me, votes, sequence, known, stored, durable_limit, declared, holders, is_bound, outputs, rules }
     }
 
     /// The next output; drain until `None` after every input.
@@ -303,12 +306,14 @@ impl Declarations {
     pub fn declare(&mut self, wanted: Declaration) {
         let declaration = match wanted {
             // Its resources would run without a lease until every quorum knows of the slower device.
-            Declaration::Limited(time) if !self.is_bound && self.allowed(time).is_none() => {
-                Declaration::Unlimited(Some(time.longest(self.limit())))
-            }
+            Declaration::Limited(time) if !self.is_bound && self.allowed(time).is_none() => self.unlimited(time),
             Declaration::Limited(time) if !self.lower_limit(time) => return,
-            // This must not wait for the disk, so it lowers no limit.
-            Declaration::Unlimited(Some(time)) => Declaration::Unlimited(Some(time.longest(self.limit()))),
+            Declaration::Unlimited(Some(time)) => self.unlimited(time),
+            Declaration::NoWatchdog if !self.is_bound => {
+                // It would bind the next boot.
+                self.set_limit(None);
+                wanted
+            }
             other => other,
         };
         let known = self.known.table.0.get(&self.me).copied();
@@ -323,6 +328,11 @@ impl Declarations {
         self.note_holder(self.me);
     }
 
+    /// An unlimited lease must not wait for the disk, so it names only a time that a later boot keeps to already.
+    fn unlimited(&self, time: ResetTime) -> Declaration {
+        Declaration::Unlimited(self.durable_limit.map(|limit| limit.longest(Some(time))))
+    }
+
     /// Makes this node keep to a time. Returns whether a later boot will, too.
     fn lower_limit(&mut self, time: ResetTime) -> bool {
         self.set_limit(Some(time.shortest(self.limit())));
@@ -333,6 +343,7 @@ impl Declarations {
         if limit != self.limit() {
             let count = self.known.limit.map_or(0, |((_, count), _)| count.wrapping_add(1));
             self.known.limit = limit.map(|time| ((self.sequence, count), time));
+            self.durable_limit = self.durable_limit.zip(limit).map(|(before, now)| before.longest(Some(now)));
             self.store();
         }
     }
@@ -397,6 +408,9 @@ impl Declarations {
     /// This is durable.
     pub fn handle_stored(&mut self, stored: Stored) {
         let before = std::mem::replace(&mut self.stored, stored);
+        if self.stored.limit == self.known.limit {
+            self.durable_limit = self.limit();
+        }
         self.acknowledge(&before.table);
     }
 
