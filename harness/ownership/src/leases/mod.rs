@@ -6,6 +6,8 @@
 
 mod declarations;
 mod renewal;
+#[cfg(test)]
+mod tests;
 mod waits;
 
 pub use declarations::{Declaration, Declarations, Message, Output, ResetTime, Stored, Table, Votes};

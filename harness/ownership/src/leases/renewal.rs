@@ -66,4 +66,11 @@ impl Renewal {
     pub fn acknowledged(&self) -> Option<Duration> {
         self.acknowledged
     }
+
+    /// Moves all times back, for the model checker.
+    #[cfg(test)]
+    pub(crate) fn age(&mut self, by: Duration) {
+        let times = self.unsent.iter_mut().map(|request| &mut request.sent).chain(&mut self.acknowledged);
+        times.for_each(|at| *at = at.saturating_sub(by));
+    }
 }

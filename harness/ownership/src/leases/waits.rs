@@ -78,4 +78,18 @@ impl Waits {
         let proved = if self.rules.has(Rule::RenewAfterWait) { self.acknowledged } else { Some(self.now) };
         self.silent.is_empty() && proved.is_some_and(|sent| sent >= end)
     }
+
+    /// Moves all times back, for the model checker.
+    #[cfg(test)]
+    pub(crate) fn age(&mut self, by: Duration) {
+        let times = self.heard.values_mut().chain([&mut self.now, &mut self.since]).chain(&mut self.acknowledged);
+        times.for_each(|at| *at = at.saturating_sub(by));
+    }
+
+    /// Keeps only what a wait for this node depends on, so that the model checker has fewer states.
+    #[cfg(test)]
+    pub(crate) fn focus(&mut self, node: u32) {
+        self.since = self.end(node, Duration::ZERO);
+        self.heard.clear();
+    }
 }

@@ -2,6 +2,7 @@
 //! and a coordinator that orders anything. Only the surroundings are a model: the ring, the disk, the executor, the
 //! agent and the fence device.
 
+mod leases;
 mod watchdogs;
 
 use crate::inventory::{Entry, Inventory, State};
@@ -83,6 +84,8 @@ enum Fencer {
     Watchdogs,
     /// The third vote is not that of a node.
     WatchdogsWithArbiter,
+    /// As release 0.6.0: a node that has lost quorum and regained it excuses absent nodes with unlimited leases.
+    WatchdogsWithExcuses,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -251,6 +254,9 @@ impl World {
         input(node);
         if !node.is_leaving && self.fencing.is_none_or(|it| it.target != at || it.has_reset) {
             node.record.enter();
+        }
+        if self.fencer == Fencer::WatchdogsWithExcuses {
+            node.excuse_unlimited();
         }
         node.drain_watchdogs();
         let mut targets: Set = 0;

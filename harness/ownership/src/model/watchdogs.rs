@@ -1,12 +1,13 @@
 //! Fencing by watchdogs in the model. Whether it is true follows from the target's inventory and declaration.
 //!
-//! The model has no clock. It assumes that only the newest ring can have quorum by the end of a wait.
+//! This model has no clock. It assumes that a wait is long enough, which [`super::leases`] checks.
 
 use super::{ALL, Action, Beginnings, Cluster, Fencer, Forming, Node, Packet, Rule, START, World};
 use super::{Order, bounds, explore, is_full, name, nodes_of};
 use crate::leases::{Declaration, Output, ResetTime, Votes};
+use std::time::Duration;
 
-pub(super) const TIME: ResetTime = ResetTime { seconds: 10, total: None };
+pub(super) const TIME: ResetTime = ResetTime { seconds: 10, total: Some(Duration::from_secs(15)) };
 
 impl Fencer {
     pub(super) fn nodes(self) -> usize {
@@ -44,6 +45,17 @@ impl Node {
             self.drain_watchdogs();
             self.store();
             self.watchdogs.declare(Declaration::Limited(TIME));
+        }
+    }
+
+    /// A node that loses quorum leaves the in-sync replicas, as one does that shuts down.
+    pub(super) fn excuse_unlimited(&mut self) {
+        if self.is_leaving && self.record.has_quorum && self.record.is_settled() {
+            for absent in nodes_of(0b111).filter(|&it| self.watchdogs.is_unlimited(it as u32)).map(name) {
+                if self.record.unknown().any(|it| *it == absent) {
+                    self.record.excuse(absent);
+                }
+            }
         }
     }
 
@@ -151,4 +163,14 @@ fn each_rule_of_watchdogs_is_needed() {
         assert!(explore(cluster(fencer, beginnings, limits, Some(rule))).is_some(), "{rule:?} is not needed");
         assert_eq!(explore(cluster(fencer, beginnings, limits, None)), None);
     }
+}
+
+/// The same holds of a node in maintenance, which need not even have an unlimited lease.
+#[test]
+#[ignore = "slow"]
+fn an_absent_node_with_an_unlimited_lease_must_not_be_excused() {
+    const CUT_OFF: &[Action] =
+        &[ALL, Action::Leave(0), Action::Form(0b110, Forming::Direct), Action::Order(2, Order::Start)];
+    assert!(explore(cluster(Fencer::WatchdogsWithExcuses, &[CUT_OFF], [1, 2, 1, 0], None)).is_some());
+    assert_eq!(explore(cluster(Fencer::Watchdogs, &[CUT_OFF], [1, 2, 1, 0], None)), None);
 }
