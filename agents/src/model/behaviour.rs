@@ -12,6 +12,9 @@ pub(super) trait Behaviour: Sync {
         usual_duration(&context.call.action)
     }
 
+    /// Does what others can see before the run ends. A run that is made to fail or hang does not get that far.
+    fn begin(&self, _: &mut Context<'_>) {}
+
     /// Does the work of a run, at its end.
     fn act(&self, context: &mut Context<'_>) -> Exit;
 

@@ -179,6 +179,17 @@ impl Behaviour for Sbd {
         if waits { Duration::from_secs(10) } else { usual_duration(&context.call.action) }
     }
 
+    fn begin(&self, context: &mut Context<'_>) {
+        let message = match context.call.action.as_str() {
+            "off" => "off",
+            "reboot" => "reset",
+            _ => return,
+        };
+        if let Some(node) = target(context).filter(|_| context.param("devices").is_some()) {
+            context.state.shared.slots.insert(node, message.to_owned());
+        }
+    }
+
     fn act(&self, context: &mut Context<'_>) -> Exit {
         if context.call.action == "metadata" {
             return metadata(context);
@@ -187,18 +198,17 @@ impl Behaviour for Sbd {
             return exit(1);
         }
         match (context.call.action.as_str(), target(context)) {
+            ("off" | "reboot", Some(node)) if context.state.shared.simulated_sbd.contains(&node) => exit(0),
             ("off", Some(node)) => {
-                context.state.shared.slots.insert(node.clone(), "off".to_owned());
                 off(context, &node);
                 exit(0)
             }
-            ("reboot", Some(node)) => {
-                context.state.shared.slots.insert(node.clone(), "reset".to_owned());
-                reset(context, &node)
-            }
+            ("reboot", Some(node)) => reset(context, &node),
             ("on", Some(node)) => {
                 context.state.shared.slots.remove(&node);
-                on(context, &node);
+                if !context.state.shared.simulated_sbd.contains(&node) {
+                    on(context, &node);
+                }
                 exit(0)
             }
             ("status", Some(node)) => exit(if context.state.shared.slots.contains_key(&node) { 2 } else { 0 }),

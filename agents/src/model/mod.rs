@@ -124,6 +124,17 @@ impl World {
         self.state.shared.has_ideal_agents = true;
     }
 
+    /// From now on `fence_sbd` only writes into this node's slot and waits. The caller acts as the node's daemon, with
+    /// [`take_sbd_message`](Self::take_sbd_message).
+    pub fn simulate_sbd(&mut self, node: &str) {
+        self.state.shared.simulated_sbd.insert(node.to_owned());
+    }
+
+    /// Clears a node's slot on the disk of `fence_sbd`, and returns its message: `reset` or `off`.
+    pub fn take_sbd_message(&mut self, node: &str) -> Option<String> {
+        self.state.shared.slots.remove(node)
+    }
+
     /// Sets how long an action takes, for all instances of a resource.
     pub fn set_duration(&mut self, resource: &str, action: &str, duration: Duration) {
         self.durations.entry(resource.to_owned()).or_default().insert(action.to_owned(), duration);
@@ -172,7 +183,12 @@ impl World {
             self.running.retain(|(n, _), r| n != node || r.call.resource != call.resource || r.call.action != "start");
         }
         self.state.node_mut(node);
-        let usual = self.model(&call.agent).duration(&Context::new(now, node, call, random, &mut self.state));
+        let model = self.model(&call.agent);
+        let mut context = Context::new(now, node, call, random, &mut self.state);
+        let usual = model.duration(&context);
+        if matches!(fault, None | Some(Fault::Slow(_))) {
+            model.begin(&mut context);
+        }
         let given = call.resource.split(':').next().and_then(|id| self.durations.get(id)?.get(&call.action));
         let natural = given.copied().unwrap_or_else(|| behaviour::jitter(usual, random));
         let lasts = match &fault {

@@ -111,6 +111,8 @@ pub(super) struct Shared {
     pub(super) crashed: BTreeSet<String>,
     /// Messages on the shared disk of `fence_sbd`.
     pub(super) slots: BTreeMap<String, String>,
+    /// Nodes that do not obey these by themselves, because the caller simulates their daemon.
+    pub(super) simulated_sbd: BTreeSet<String>,
     pub(super) last_primary: BTreeMap<String, String>,
     /// Reservation keys registered with shared disks, by disk.
     pub(super) keys: BTreeMap<String, BTreeSet<String>>,

@@ -72,7 +72,7 @@ impl Builder {
     fn node_config(&self, at: NodeIx, corosync: &Corosync, cib: &Document) -> Result<NodeConfig, BuildError> {
         let scenario = &self.script.scenario;
         let name = &scenario.nodes[at];
-        let mut config = corosync.config(at, &scenario.nodes).map_err(|e| BuildError::Corosync(e.to_string()))?;
+        let mut config = corosync.config(at).map_err(|e| BuildError::Corosync(e.to_string()))?;
         corosync.check(&config.totem)?;
         config.links = (scenario.links > 0).then(|| knet(&config.totem));
         let own = |all: &[(String, String)]| all.iter().find(|(n, _)| n == name).map(|(_, value)| value.clone());
@@ -183,6 +183,7 @@ impl Builder {
         if script.ideal_agents {
             simulation.world.use_ideal_agents();
         }
+        script.supervision.sbd.iter().for_each(|node| simulation.world.simulate_sbd(node));
         for ((resource, action), &duration) in &script.durations {
             simulation.world.set_duration(resource, action, duration);
         }

@@ -163,7 +163,9 @@ impl Names {
             Step::Mark => Ok(()),
             Step::Relocate(id, node) | Step::Uninstall(id, node) => self.resource(id).and_then(|()| self.node(node)),
             Step::Process(node, _) => self.node(node),
-            Step::Confirm(nodes) | Step::Suspend(nodes, _) => nodes.iter().try_for_each(|node| self.node(node)),
+            Step::Confirm(nodes) | Step::Suspend(nodes, _) | Step::Timer(_, _, nodes) | Step::Reload(nodes) => {
+                nodes.iter().try_for_each(|node| self.node(node))
+            }
             Step::Arbiter(fault) => fault.node().map_or(Ok(()), |node| self.node(node)),
             Step::Command(node, _) => node.iter().try_for_each(|node| self.node(node)),
             Step::Cib(edit) => edit.node().map_or(Ok(()), |node| self.node(node)),

@@ -123,6 +123,7 @@ impl Simulation {
             }
             Action::Event(Event::Boot(_) | Event::Standby(_) | Event::Online(_) | Event::Configure(..))
             | Action::Event(Event::Heal | Event::Mend(_) | Event::AgentsWell)
+            | Action::Step(Step::Timer(..) | Step::Reload(_) | Step::Process(_, ProcessFault::Watchdog(_)))
             | Action::Step(Step::Mark | Step::Relocate(..) | Step::Cib(CibEdit::Save | CibEdit::Push)) => false,
             _ => true,
         }

@@ -181,7 +181,8 @@ impl Simulation {
         let mut machines = self.names().chain(self.remotes.iter().map(|it| it.name.as_str()));
         let is_busy =
             |name| self.world.runs_on(name).any(|it| it.agent.standard != Standard::Stonith && changes_resource(it));
-        let has_watchdog = |name: &String| self.builder.script.supervision.timeout(name).is_some();
+        let has_watchdog =
+            |name: &String| self.index(name).is_some_and(|at| self.hosts[at].processes.watchdog.is_some());
         machines.any(|name| is_busy(name) || node_is(cib, name, "maintenance"))
             || self.check.left_services.iter().any(has_watchdog)
             || self

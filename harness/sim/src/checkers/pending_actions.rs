@@ -50,9 +50,10 @@ pub(crate) struct PendingActions {
 }
 
 impl PendingActions {
-    /// Something has begun or stopped to keep a machine from working, or its clock has jumped.
-    pub(crate) fn disturb(&mut self, now: Duration, machine: &str) {
-        self.disturbed.insert(machine.to_owned(), now);
+    /// Something keeps a machine from working until this time, or its clock has jumped.
+    pub(crate) fn disturb(&mut self, until: Duration, machine: &str) {
+        let last = self.disturbed.entry(machine.to_owned()).or_default();
+        *last = until.max(*last);
     }
 
     /// A machine is paused or resumed.

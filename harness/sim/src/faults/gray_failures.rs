@@ -295,20 +295,6 @@ impl Simulation {
             }
         }
     }
-
-    /// From its next start on, a node knows only these members.
-    pub(crate) fn list(&mut self, at: NodeIx, listed: &[String]) {
-        let host = &mut self.hosts[at];
-        match self.corosync.config(at, listed) {
-            Ok(read) => {
-                if let Some(links) = &mut host.config.links {
-                    links.config = read.totem.clone();
-                }
-                host.config.totem = read.totem;
-            }
-            Err(error) => self.note(Some(at), crate::Kind::Fault, format!("cannot read its configuration: {error}")),
-        }
-    }
 }
 
 #[cfg(test)]

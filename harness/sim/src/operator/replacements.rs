@@ -1,7 +1,7 @@
 //! Machines that are taken out of a simulated cluster, and new ones that take their names.
 
 use crate::scenario::Event;
-use crate::{Kind, NodeIx, Simulation};
+use crate::{NodeIx, Simulation};
 
 impl Simulation {
     /// All other nodes take a node out of their lists. Its own list stays as it is.
@@ -31,16 +31,7 @@ impl Simulation {
         let names: Vec<String> = listed.iter().map(|&at| self.hosts[at].name.clone()).collect();
         for at in listed {
             self.list(at, &names);
-            let config = self.hosts[at].config.totem.clone();
-            let mut refusal = None;
-            self.with_ring(at, |ring, now| refusal = ring.member().reconfigure(now, &config).err());
-            match refusal {
-                Some(error) => self.note(Some(at), Kind::Fault, format!("cannot reload its configuration: {error}")),
-                None => {
-                    self.restart_device(at);
-                    self.with_services(at, |services, _| services.reconfigure(&config));
-                }
-            }
+            self.reload(at, true);
         }
     }
 }

@@ -129,7 +129,7 @@ impl Input {
     pub(super) fn watchdog_obstacle(&self, voting: Voting) -> Option<(&'static str, &'static str)> {
         let mut corosync = Corosync::of(&self.script);
         corosync.script.scenario.quorum.extend(self.unsimulated_quorum.iter().cloned());
-        match corosync.config(0, &self.script.scenario.nodes).ok()?.totem.quorum_overlap(voting) {
+        match corosync.config(0).ok()?.totem.quorum_overlap(voting) {
             Overlap::Unbounded { cause, remedy } => Some((cause, remedy)),
             Overlap::None | Overlap::Bounded(_) => None,
         }

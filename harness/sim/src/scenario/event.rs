@@ -8,7 +8,7 @@ use super::{Action, AgentFault, Between, DiskFault, Event, Scenario, ScenarioErr
 pub(super) const VERBS: &str = "an event: crash, boot, stop, die, pause, partition, cut, mend, heal, network, clock, \
     calendar, disk, erase, standby, online, configure, crm, kill, agent, agents, save, push, delete, modify, \
     failcount, upgrade, pacemaker, confirm, unreachable, list, suspend, revert, remove, add, arbiter, \
-    sigkill, starts, reset, mark, relocate, uninstall, on";
+    totem, reload, watchdog, lag, sigkill, starts, reset, mark, relocate, uninstall, on";
 
 pub(super) fn action(s: &Scenario, words: &mut Words<'_>, lines: &mut Lines<'_>) -> Result<Action, ScenarioError> {
     if is_command(words) {

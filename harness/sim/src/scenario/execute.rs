@@ -4,6 +4,7 @@ use super::{Action, AgentFault, Between, Event, Step, Stretch, describe};
 use crate::operator::upgrades::Software;
 use crate::world::driver::Input;
 use crate::world::host::Power;
+use crate::world::supervision::ProcessEvent;
 use crate::{BuildError, Kind, Network, NodeIx, SimEvent, Simulation};
 use agents::model::{Cue, Fault};
 use harness_node::Request;
@@ -85,6 +86,13 @@ impl Simulation {
             Step::Remove(name) => self.on_node(&name, &text, Self::remove_machine),
             Step::Add(name) => self.on_node(&name, &text, Self::add_machine),
             Step::List(name, listed) => self.on_node(&name, &text, |s, at| s.list(at, &listed)),
+            Step::Timer(key, milliseconds, nodes) => {
+                nodes.iter().for_each(|name| self.on_node(name, &text, |s, at| s.set_timer(at, &key, milliseconds)));
+            }
+            Step::Reload(nodes) => {
+                let reload = |s: &mut Self, at| s.process_event(at, ProcessEvent::Reload);
+                nodes.iter().for_each(|name| self.on_node(name, &text, reload));
+            }
             Step::Revert(name, age) => self.on_node(&name, &text, |s, at| s.revert(at, age)),
             Step::Suspend(guests, span) => {
                 guests.iter().for_each(|name| self.on_node(name, &text, |s, at| s.pause(at, span, true)));
@@ -175,6 +183,9 @@ impl Simulation {
             self.hosts[at].paused = Some(VecDeque::new());
             self.set_alarm(at);
             self.check.pending_actions.set_paused(self.now, &self.hosts[at].name, true);
+            if stops_clock {
+                self.suspend_watchdog(at, span);
+            }
             let boot = self.hosts[at].boot;
             self.schedule(self.now + span, SimEvent::Resume { node: at, boot, suspended: stops_clock.then_some(span) });
         }

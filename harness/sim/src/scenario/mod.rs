@@ -31,7 +31,7 @@
 //! | `link L KEY VALUE` | of that link's `interface` section (`link 1 knet_link_priority 2`) |
 //! | `network SETTING [on link L]` | from the start: `loss P%`, `delay D..D`, `duplicate P%` or `spikes P% D` |
 //! | `pacemaker NODE...` | these begin as Pacemaker 2.1.5, with the configuration; the others join with empty disks |
-//! | `guardian NODE...`, `watchdog D NODE...` | see [`Supervision`], and [`ProcessFault`] for their faults |
+//! | `guardian NODE...`, `watchdog D NODE...`, `sbd NODE...` | see [`Supervision`], and [`ProcessFault`] for their faults |
 //! | `configure {` ... `}` | `crm` configuration text or a CIB as XML, loaded before the nodes start |
 //! | `agents ideal` | agents work whatever their parameters are, as in a [rehearsal](crate::rehearsal) |
 //! | `refusals fail` | an order that only the ownership record keeps from breaking rule 3 fails the run |

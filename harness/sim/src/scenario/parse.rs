@@ -8,7 +8,7 @@ use crate::Bug;
 use crate::world::network::MAX_LINKS;
 
 const STATEMENTS: &str = "'title', 'seed', 'nodes', 'remote', 'guest', 'links', 'link', 'totem', 'quorum', 'votes', \
-    'nat', 'sequence', 'network', 'pacemaker', 'guardian', 'watchdog', 'configure', 'settles', 'mutation', \
+    'nat', 'sequence', 'network', 'pacemaker', 'guardian', 'watchdog', 'sbd', 'configure', 'settles', 'mutation', \
     'agents', 'duration', 'until', 'at', 'by', 'reaches', 'during', 'always' or 'never'";
 
 pub(super) type Lines<'l> = dyn Iterator<Item = (usize, &'l str)> + 'l;
@@ -100,6 +100,8 @@ impl Script {
             "format" => return Err(words.unsupported("'ownership off', or 'pacemaker NODE...'")),
             "pacemaker" => self.pacemakers.extend(nodes(s, words)?),
             "guardian" => self.supervision.supervisors.extend(nodes(s, words)?),
+            "sbd" => self.supervision.sbd.extend(nodes(s, words)?),
+            "watchdog" if words.accept("pauses") => self.supervision.pausing_watchdogs.extend(nodes(s, words)?),
             "watchdog" => {
                 let timeout = words.duration()?;
                 self.supervision.watchdogs.extend(nodes(s, words)?.into_iter().map(|name| (name, timeout)));

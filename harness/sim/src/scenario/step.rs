@@ -23,6 +23,11 @@ pub enum Step {
     Unreachable(String),
     /// `list NODE NODE...`: from its next start on, the first one's `corosync.conf` names only these nodes.
     List(String, Vec<String>),
+    /// `totem KEY MILLISECONDS on NODE...`: their `corosync.conf` gets this `token`, `token_coefficient` or
+    /// `consensus`. It takes effect at their next start or reload.
+    Timer(String, u32, Vec<String>),
+    /// `reload NODE...`: those of them that run read their `corosync.conf` again.
+    Reload(Vec<String>),
     /// `suspend NODE... for D`: guests are suspended, with their clocks.
     Suspend(Vec<String>, Duration),
     /// `revert NODE by D`: a guest is rolled back to a snapshot of this age: its node's memory, its disk and its clock.
@@ -73,6 +78,8 @@ impl fmt::Display for Step {
             Step::Arbiter(fault) => write!(f, "arbiter {fault}"),
             Step::Add(node) => write!(f, "add {node}"),
             Step::List(node, listed) => write!(f, "list {node} {}", listed.join(" ")),
+            Step::Timer(key, milliseconds, nodes) => write!(f, "totem {key} {milliseconds} on {}", nodes.join(" ")),
+            Step::Reload(nodes) => write!(f, "reload {}", nodes.join(" ")),
             Step::Suspend(guests, time) => write!(f, "suspend {} for {}", guests.join(" "), span(*time)),
             Step::Revert(node, age) => write!(f, "revert {node} by {}", span(*age)),
         }
@@ -94,7 +101,17 @@ pub(super) fn step(verb: &str, s: &Scenario, words: &mut Words<'_>) -> Result<St
         "add" => Step::Add(node(s, words)?),
         "arbiter" => Step::Arbiter(arbiter_fault(s, words)?),
         "list" => Step::List(node(s, words)?, nodes(s, words)?),
-        "sigkill" | "starts" | "reset" => ProcessFault::read(verb, s, words)?,
+        "totem" => {
+            let is_timer = |key: &str| matches!(key, "token" | "token_coefficient" | "consensus");
+            let key = words.parsed("'token', 'token_coefficient' or 'consensus'", |it| is_timer(it).then_some(it))?;
+            Step::Timer(key.to_owned(), words.number("a number of milliseconds")?, nodes(s, words.after("on")?)?)
+        }
+        "reload" => Step::Reload(nodes(s, words)?),
+        "watchdog" => {
+            let timeout = if words.accept("none") { None } else { Some(words.duration()?) };
+            Step::Process(node(s, words)?, ProcessFault::Watchdog(timeout))
+        }
+        "sigkill" | "starts" | "reset" | "lag" => ProcessFault::read(verb, s, words)?,
         "revert" => Step::Revert(node(s, words)?, words.after("by")?.duration()?),
         "suspend" => Step::Suspend(nodes_before("for", s, words)?, words.duration()?),
         "confirm" => {

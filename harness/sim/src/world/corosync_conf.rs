@@ -2,9 +2,9 @@
 
 use crate::scenario::{Scenario, Script};
 use crate::world::arbiter::QuorumDevice;
-use crate::{BuildError, NodeIx};
+use crate::{BuildError, Kind, NodeIx, Simulation};
 use harness_node::NodeConfig;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 use totem_core::config::{Config, CryptoModel, DeviceSettings, Transport};
@@ -21,20 +21,24 @@ pub(crate) struct Corosync {
     pub(crate) ids: Vec<u32>,
     /// Those that were taken out of the cluster.
     pub(crate) removed: BTreeSet<NodeIx>,
+    /// The node lists that have been edited, by the node whose file has them.
+    pub(crate) lists: BTreeMap<NodeIx, Vec<String>>,
+    /// The timers that have been edited, likewise.
+    pub(crate) timers: BTreeMap<NodeIx, BTreeMap<String, u32>>,
 }
 
 impl Corosync {
     pub(crate) fn of(script: &Script) -> Self {
         let ids = (1..).take(script.scenario.nodes.len()).collect();
-        Corosync { script: script.clone(), ids, removed: BTreeSet::new() }
+        Corosync { script: script.clone(), ids, ..Corosync::default() }
     }
 
-    /// The configuration that a node reads from a file with these nodes in its list.
-    pub(crate) fn config(&self, at: NodeIx, listed: &[String]) -> Result<NodeConfig, harness_node::NodeError> {
+    /// The configuration that a node reads from its file.
+    pub(crate) fn config(&self, at: NodeIx) -> Result<NodeConfig, harness_node::NodeError> {
         let addresses =
             Vec::from_iter((0..usize::from(self.script.scenario.links.max(1))).map(|link| address_of(at, link).ip()));
         let epoch = Duration::from_secs(crate::builder::EPOCH);
-        NodeConfig::new(&self.script.scenario.nodes[at], &addresses, &self.listing(at, listed), epoch)
+        NodeConfig::new(&self.script.scenario.nodes[at], &addresses, &self.listing(at), epoch)
     }
 
     /// The address that `node` has for `viewer`.
@@ -50,14 +54,17 @@ impl Corosync {
         address
     }
 
-    /// The file of `viewer` with these nodes in its list.
-    fn listing(&self, viewer: NodeIx, listed: &[String]) -> String {
+    /// The file of `viewer`.
+    fn listing(&self, viewer: NodeIx) -> String {
         let Scenario { nodes, links, totem, interfaces, quorum, .. } = &self.script.scenario;
+        let listed = self.lists.get(&viewer).unwrap_or(nodes);
+        let timers = self.timers.get(&viewer).cloned().unwrap_or_default();
         let mut text = "totem {\n  version: 2\n  cluster_name: metronome\n".to_owned();
         if !totem.iter().any(|(key, _)| key == "transport") {
             text.push_str(&entry("transport", if *links > 0 { "knet" } else { "udpu" }));
         }
-        text.extend(totem.iter().map(|(key, value)| entry(key, value)));
+        text.extend(totem.iter().filter(|(key, _)| !timers.contains_key(key)).map(|(key, value)| entry(key, value)));
+        text.extend(timers.iter().map(|(key, value)| entry(key, &value.to_string())));
         for link in 0..*links {
             text.push_str(&format!("  interface {{\n    linknumber: {link}\n"));
             for (_, key, value) in interfaces.iter().filter(|(of, ..)| *of == link) {
@@ -96,6 +103,47 @@ impl Corosync {
             return Ok(());
         };
         Err(BuildError::Corosync(problem.to_owned()))
+    }
+}
+
+impl Simulation {
+    /// From its next start or reload on, a node knows only these members.
+    pub(crate) fn list(&mut self, at: NodeIx, listed: &[String]) {
+        self.corosync.lists.insert(at, listed.to_vec());
+        self.save_file(at);
+    }
+
+    /// From its next start or reload on, a node has this timer.
+    pub(crate) fn set_timer(&mut self, at: NodeIx, key: &str, milliseconds: u32) {
+        self.corosync.timers.entry(at).or_default().insert(key.to_owned(), milliseconds);
+        self.save_file(at);
+    }
+
+    fn save_file(&mut self, at: NodeIx) {
+        let host = &mut self.hosts[at];
+        match self.corosync.config(at) {
+            Ok(read) => {
+                if let Some(links) = &mut host.config.links {
+                    links.config = read.totem.clone();
+                }
+                host.config.totem = read.totem;
+            }
+            Err(error) => self.note(Some(at), Kind::Fault, format!("cannot read its configuration: {error}")),
+        }
+    }
+
+    /// A node that runs puts its file into use. Only a new node list makes it replace its quorum device.
+    pub(crate) fn reload(&mut self, at: NodeIx, has_new_list: bool) {
+        let config = self.hosts[at].config.totem.clone();
+        let mut refusal = None;
+        self.with_ring(at, |ring, now| refusal = ring.member().reconfigure(now, &config).err());
+        if let Some(error) = refusal {
+            return self.note(Some(at), Kind::Fault, format!("cannot reload its configuration: {error}"));
+        }
+        if has_new_list {
+            self.restart_device(at);
+        }
+        self.with_services(at, |services, _| services.reconfigure(&config));
     }
 }
 

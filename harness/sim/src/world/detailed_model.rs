@@ -26,6 +26,9 @@ impl Simulation {
     pub(crate) fn run_begins(&mut self, host: &str, call: &Call, ends: Option<Duration>) {
         self.check.pending_actions.run_begins(self.now, host, call.run, &call.resource, ends);
         self.judge_run(host, call);
+        if call.agent.standard == Standard::Stonith {
+            self.poll_sbd_slots();
+        }
         if self.is_detailed() && matches!(&*call.action, "start" | "promote") {
             let latest = ends.unwrap_or(self.now + Duration::from_millis(call.timeout_ms));
             let time = self.rng.random_range(self.now..=latest);
@@ -56,10 +59,12 @@ impl Simulation {
         self.compare_instances();
     }
 
-    /// The active instances, without those on machines that storage fencing has isolated.
+    /// The active instances, without those on machines that storage fencing has isolated, or that are
+    /// [excused](Self::is_excused).
     pub(crate) fn effective_instances(&self) -> impl Iterator<Item = Instance<'_>> {
         let is_isolated = |node| self.oracles.as_ref().is_some_and(|it| it.is_isolated(node));
-        self.world.instances().filter(move |it| !is_isolated(it.node) || self.world.may_write(it.node, SHARED_DISK))
+        let has_disk = move |node| !is_isolated(node) || self.world.may_write(node, SHARED_DISK);
+        self.world.instances().filter(move |it| has_disk(it.node) && !self.is_excused(it.node))
     }
 
     /// The index of a member or remote host in the network.

@@ -91,6 +91,8 @@ struct Writing {
 pub(crate) struct Waiting {
     to_ring: Queue<ToRing>,
     from_ring: Queue<FromRing>,
+    /// Until when the ring's outputs reach the services late, and by how much.
+    lag: Option<(Duration, Duration)>,
     inputs: Queue<Input>,
     writing: Option<Writing>,
     /// Computations, each with the time of its end.
@@ -219,8 +221,18 @@ impl Simulation {
     }
 
     fn send_to_services(&mut self, at: NodeIx, from_ring: FromRing) {
-        let arrives = self.now + latency(&mut self.rng);
-        self.hosts[at].waiting.from_ring.add(arrives, from_ring);
+        let waiting = &mut self.hosts[at].waiting;
+        let lag = waiting.lag.filter(|(until, _)| self.now < *until).map_or(Duration::ZERO, |(_, by)| by);
+        waiting.from_ring.add(self.now + lag + latency(&mut self.rng), from_ring);
+    }
+
+    /// For the time `span`, the ring's outputs wait in their queue. Both loops keep running.
+    pub(crate) fn lag(&mut self, at: NodeIx, by: Duration, span: Duration) {
+        let host = &mut self.hosts[at];
+        if host.node.is_some() {
+            host.waiting.lag = Some((self.now + span, by));
+            self.check.pending_actions.disturb(self.now + span + by, &host.name);
+        }
     }
 
     fn drain_services(&mut self, at: NodeIx) {

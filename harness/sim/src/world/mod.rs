@@ -12,6 +12,7 @@ pub(crate) mod network;
 pub(crate) mod observer;
 pub(crate) mod pacemaker;
 pub(crate) mod remote;
+mod sbd;
 pub(crate) mod supervision;
 mod takeover;
 #[cfg(test)]

@@ -1,10 +1,11 @@
 //! What outlives a node's process on its machine: its supervisor, its agents and its record of active resources.
 
-use crate::scenario::{ProcessFault, Supervision};
+use crate::scenario::{ProcessFault, Step, Supervision};
 use crate::world::driver::Input;
 use crate::world::host::Power;
 use crate::world::remote::{RemoteHostEvent, RemoteIx};
-use crate::world::watchdog::Watchdog;
+use crate::world::sbd::Sbd;
+use crate::world::watchdog::{Watchdog, whole_seconds};
 use crate::{Builder, Kind, NodeIx, SimEvent, Simulation};
 use agents::executor::{KillScope, Orphan};
 use agents::model::World;
@@ -30,6 +31,11 @@ fn run_of(process: Pid) -> RunId {
 #[derive(Clone, Debug)]
 pub(crate) enum ProcessEvent {
     WatchdogDue,
+    SbdDue,
+    /// A machine whose watchdog has paused should have been reset by now.
+    GraceEnds,
+    /// The node reads `corosync.conf` again.
+    Reload,
     SupervisorDue(Pid),
     /// The node has started a supervisor.
     SupervisorLaunched,
@@ -46,7 +52,13 @@ pub(crate) enum ProcessEvent {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Processes {
+    /// The watchdog of the current or last node.
     pub(crate) watchdog: Option<Watchdog>,
+    /// When the watchdog resets the machine, if its timer runs.
+    pub(super) reset_at: Option<Duration>,
+    /// See [`Simulation::is_excused`].
+    pub(super) excused_until: Duration,
+    pub(super) sbd: Option<Sbd>,
     supervised: bool,
     pub(crate) starts_fail: bool,
     /// The state that the current or last node has reported since the machine booted.
@@ -67,15 +79,14 @@ pub(crate) struct Processes {
 }
 
 impl Supervision {
-    /// The timeout of a node's watchdog. Devices count whole seconds.
+    /// The timeout of a node's watchdog at its first start.
     pub(crate) fn timeout(&self, node: &str) -> Option<Duration> {
         let (_, timeout) = self.watchdogs.iter().find(|(name, _)| name == node)?;
-        Some(Duration::from_secs(timeout.as_secs().max(1)))
+        Some(whole_seconds(*timeout))
     }
 
     pub(crate) fn processes(&self, node: &String) -> Processes {
-        let watchdog = self.timeout(node).map(Watchdog::new);
-        Processes { watchdog, supervised: self.supervisors.contains(node), ..Processes::default() }
+        Processes { supervised: self.supervisors.contains(node), ..Processes::default() }
     }
 }
 
@@ -115,7 +126,8 @@ impl Processes {
 
     pub(crate) fn power_off(&mut self) {
         self.kill_supervisors();
-        self.watchdog.iter_mut().for_each(Watchdog::disarm);
+        self.disarm_watchdog();
+        (self.sbd, self.excused_until) = Default::default();
         (self.node_state, self.agents, self.runs, self.adopted, self.has_run) = Default::default();
     }
 }
@@ -127,11 +139,16 @@ impl Simulation {
 
     pub(crate) fn process_event(&mut self, at: NodeIx, what: ProcessEvent) {
         match what {
-            ProcessEvent::Notice(_) | ProcessEvent::SupervisorLaunched if self.hosts[at].paused.is_some() => {
+            ProcessEvent::Notice(_) | ProcessEvent::SupervisorLaunched | ProcessEvent::Reload
+                if self.hosts[at].paused.is_some() =>
+            {
                 self.postpone(at, SimEvent::ProcessEvent { node: at, what });
             }
             ProcessEvent::Notice(notice) => self.with_services(at, |services, now| services.handle_notice(now, notice)),
             ProcessEvent::WatchdogDue => self.watchdog_due(at),
+            ProcessEvent::SbdDue => self.sbd_due(at),
+            ProcessEvent::GraceEnds => self.compare_instances(),
+            ProcessEvent::Reload => self.reload(at, false),
             ProcessEvent::SupervisorDue(supervisor) => self.with_supervisor(at, supervisor, Supervisor::handle_timeout),
             ProcessEvent::SupervisorLaunched => self.launch_supervisor(at),
             ProcessEvent::NodeLaunched(supervisor) => self.launch_node(at, supervisor),
@@ -159,6 +176,8 @@ impl Simulation {
             }
             ProcessFault::StartsFail => self.hosts[at].processes.starts_fail = true,
             ProcessFault::StartsWork => self.hosts[at].processes.starts_fail = false,
+            ProcessFault::Watchdog(timeout) => self.hosts[at].config.watchdog = timeout.map(whole_seconds),
+            ProcessFault::Lag { by, span } => self.lag(at, by, span),
             ProcessFault::Reset if matches!(self.hosts[at].power, Power::Off | Power::Booting) => {}
             ProcessFault::Reset => {
                 self.power_off(at);
@@ -178,12 +197,21 @@ impl Simulation {
         self.expect_delays(&self.hosts[at].name.clone());
     }
 
+    /// `metronome node` always records its active resources. A simulated node does so if anything relies on that.
+    fn has_record(&self, at: NodeIx) -> bool {
+        let (script, host) = (&self.builder.script, &self.hosts[at]);
+        let changes_watchdog = |step: &Step| matches!(step, Step::Process(_, ProcessFault::Watchdog(_)));
+        self.is_detailed()
+            || host.config.watchdog.is_some()
+            || host.processes.watchdog.is_some()
+            || script.supervision.nodes().any(|name| *name == host.name)
+            || script.steps.iter().any(|step| changes_watchdog(&step.what))
+    }
+
     fn begin_supervision(&mut self, at: NodeIx) {
-        let is_detailed = self.is_detailed();
+        let has_record = self.has_record(at);
         let host = &mut self.hosts[at];
         let processes = &mut host.processes;
-        // `metronome node` always records its active resources.
-        let has_record = processes.supervised || processes.watchdog.is_some() || is_detailed;
         if !std::mem::replace(&mut processes.has_run, true) {
             host.node.iter_mut().for_each(|node| node.parts().1.note_inheritance_complete());
         }
@@ -195,6 +223,7 @@ impl Simulation {
             self.with_supervisor(at, supervisor, Supervisor::handle_replacement);
         }
         self.open_watchdog(at);
+        self.start_sbd(at);
         self.launch_supervisor(at);
     }
 
@@ -235,10 +264,12 @@ impl Simulation {
     /// The node is about to end with this exit code.
     pub(crate) fn node_exits(&mut self, at: NodeIx, code: u8) {
         let host = &mut self.hosts[at];
-        if let (Some(watchdog), Some(node)) = (&mut host.processes.watchdog, &mut host.node)
-            && node.parts().1.may_disarm_watchdog(code)
-        {
-            watchdog.disarm();
+        let Some(services) = host.node.as_mut().map(|node| node.parts().1) else { return };
+        if host.processes.watchdog.is_some() && services.may_disarm_watchdog(code) {
+            host.processes.disarm_watchdog();
+        }
+        if host.processes.sbd.is_some() && services.may_release_sbd(code, true) {
+            self.release_sbd(at);
         }
     }
 

@@ -2,7 +2,8 @@
 //!
 //! It is enough that it has been off since it was last in service. A watchdog does not reset a machine that waits for
 //! its first quorum, nor one whose cluster was shut down with nothing active on it. Nor does it reset one that keeps
-//! its quorum because of an old node list, which an assumption in `docs/guarantees.md` rules out.
+//! its quorum because of an old node list, which an assumption in `docs/guarantees.md` rules out,
+//! or one that is suspended together with it.
 
 use super::Oracles;
 use crate::{NodeIx, Simulation};
@@ -70,6 +71,7 @@ impl Simulation {
             }
             _ => false,
         };
+        let is_excused = matches!(event, Event::Fenced { target, .. } if self.is_excused(target));
         let Some(oracles) = &mut self.oracles else { return };
         match event {
             Event::FencingAsked { action, target } if action != "on" => {
@@ -82,7 +84,7 @@ impl Simulation {
                 let times = request.map(|it| it.time).zip(oracles.in_service.get(target));
                 let is_harmless =
                     oracles.shut_down.contains(target) && self.world.instances().all(|it| it.node != target);
-                if *ok && !is_harmless && times.is_some_and(|(requested, since)| *since < requested) {
+                if *ok && !is_harmless && !is_excused && times.is_some_and(|(requested, since)| *since < requested) {
                     self.check.broken(self.now, 15, format!("{target} counts as fenced, but was not reset"));
                 }
             }
