@@ -18,7 +18,7 @@ pub(super) fn draw(draw: &mut Draw, cluster: &mut Cluster) {
         (true, service),
         (cluster.hosts().len() > cluster.members.len(), remote_host),
         (cluster.has_arbiter, arbiter),
-        (cluster.has_supervisors || cluster.has_watchdog_fencing, process),
+        (cluster.has_supervisors || cluster.watchdog.is_some(), process),
     ];
     for (is_possible, fault) in kinds {
         let count = if is_possible && draw.chance(40) { draw.number(1..=3) } else { 0 };

@@ -15,14 +15,14 @@ pub(super) fn draw(draw: &mut Draw, cluster: &mut Cluster) {
     if cluster.has_supervisors {
         cluster.state(format!("guardian {members}"));
     }
-    cluster.has_watchdog_fencing = !cluster.has_two_quorums && draw.chance(30);
-    if cluster.has_watchdog_fencing {
+    if !cluster.has_two_quorums && draw.chance(30) {
         let timeout = draw.one_of(&[5, 10]);
+        cluster.watchdog = Some(timeout as usize);
         cluster.state(format!("watchdog {timeout}s {members}"));
         options += &format!(" stonith-watchdog-timeout={}", draw.one_of(&[2 * timeout, -1]));
     }
     // Remote hosts have no watchdog.
-    if !cluster.has_watchdog_fencing || !cluster.remotes.is_empty() || draw.chance(30) {
+    if cluster.watchdog.is_none() || !cluster.remotes.is_empty() || draw.chance(30) {
         devices(draw, cluster);
     } else if cluster.has_shrinking_quorum {
         // The watchdogs do not count, so nothing can be fenced until the operator follows the warning.

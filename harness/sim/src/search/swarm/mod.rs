@@ -11,6 +11,7 @@ mod rare;
 mod resources;
 mod ring;
 mod slow;
+mod watchdogs;
 
 use crate::scenario::Script;
 use rand::rngs::ChaCha8Rng;
@@ -49,6 +50,7 @@ impl Script {
         faults::draw(&mut draw, &mut cluster);
         slow::draw(&mut draw, &mut cluster);
         rare::draw(&mut draw, &mut cluster);
+        watchdogs::draw(&mut draw, &mut cluster);
         cluster.unblock();
         cluster.power_on();
         let text = cluster.write(seed);
@@ -100,7 +102,8 @@ struct Cluster {
     has_two_quorums: bool,
     /// Whether it has `last_man_standing`.
     has_shrinking_quorum: bool,
-    has_watchdog_fencing: bool,
+    /// The watchdogs' timeout in seconds, if the cluster relies on them.
+    watchdog: Option<usize>,
     has_supervisors: bool,
     has_utilization: bool,
     has_ticket: bool,
@@ -191,7 +194,8 @@ mod tests {
             stonith-watchdog-timeout,sigkill,bundle,rsc_ticket,utilization,globally-unique,remote-node,\
             resource cleanup,resource refresh,configure delete,push cib,suspend,promote takes,timeout-retries,\
             concurrent-transitions,model detailed, delay=,fence_scsi,clearstate,resource-discovery,requires=,\
-            record-pending,start-delay,order in-sequence,primitive unmonitored,erase n";
+            record-pending,start-delay,order in-sequence,primitive unmonitored,erase n,fence_sbd,reload n,watchdog none,\
+            lag n";
         for feature in features.split(',') {
             assert!(all.contains(feature), "{feature}");
         }

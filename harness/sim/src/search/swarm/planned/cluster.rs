@@ -56,6 +56,7 @@ fn fencing(cluster: &mut Cluster, kind: Fencing) {
         Fencing::Power => format!("primitive switch stonith:fence_dummy {hosts} pcmk_delay_base=n1:5s"),
         Fencing::Storage => format!("primitive disk stonith:fence_scsi {hosts} meta provides=unfencing"),
         Fencing::Watchdog => {
+            cluster.watchdog = Some(5);
             cluster.state(format!("watchdog 5s {}", cluster.members.join(" ")));
             "property stonith-watchdog-timeout=10s".to_owned()
         }

@@ -6,7 +6,7 @@
 mod cluster;
 mod operations;
 
-use super::{Cluster, Draw};
+use super::{Cluster, Draw, watchdogs};
 use crate::scenario::Script;
 use cluster::Service;
 use rand::SeedableRng;
@@ -36,6 +36,7 @@ impl Script {
             is_interrupted: false,
         };
         sequence.draw_all();
+        sequence.vary_fencing();
         let text = sequence.cluster.write(seed);
         Script::read(&text).unwrap_or_else(|error| panic!("a drawn scenario is wrong at {error}\n{text}"))
     }
@@ -90,6 +91,25 @@ impl Sequence {
         self.undo_all();
         if !self.hides_services {
             self.cluster.state("refusals fail");
+        }
+    }
+
+    /// With watchdogs, timers and devices change at any time of the sequence. Otherwise it may have sbd.
+    fn vary_fencing(&mut self) {
+        let Sequence { draw, cluster, now, .. } = self;
+        let Some(timeout) = cluster.watchdog else { return watchdogs::shared_disk(draw, cluster) };
+        let (all, times) = (cluster.members.join(" "), 30..=now.as_secs());
+        for _ in 0..draw.number(0..=2) {
+            let time = draw.seconds(times.clone());
+            cluster.at(time, format!("totem token {} on {all}", draw.one_of(&[1500, 3000, 5000])));
+            // Otherwise each member gets the new timeout at its next start.
+            if draw.chance(70) {
+                cluster.at(time, format!("reload {all}"));
+            }
+        }
+        for _ in 0..draw.number(0..=2) {
+            let event = format!("watchdog {}s {}", draw.number(3..=timeout), draw.one_of(&cluster.members));
+            cluster.at(draw.seconds(times.clone()), event);
         }
     }
 
@@ -178,7 +198,8 @@ mod tests {
         let all: String = (0..150).map(|seed| Script::planned(seed).write()).collect();
         let features = "two_node,ffsplit,fence_scsi,fence_dummy,watchdog-timeout,remote far,guest  far,systemd:,\
             allow-migrate,globally-unique false,maintenance-mode,node maintenance,resource maintenance,unmanage,\
-            push cib,rename,configure clone,configure group,node delete,add n,relocate,uninstall,sigkill,arbiter down";
+            push cib,rename,configure clone,configure group,node delete,add n,relocate,uninstall,sigkill,arbiter down,\
+            fence_sbd,reload n,watchdog 3s";
         for feature in features.split(',') {
             assert!(all.contains(feature), "{feature}");
         }
