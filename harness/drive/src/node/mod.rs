@@ -584,6 +584,9 @@ impl<'g> Driver<'g> {
             Output::Reply { number, reply } => self.answers.end(number, reply),
             Output::Exit { code } => {
                 self.supervision.may_disarm = self.node.may_disarm_watchdog(code);
+                if let Some(sbd) = &mut self.supervision.sbd {
+                    sbd.may_release = self.node.may_release_sbd(code, sbd.settings.has_disk);
+                }
                 self.end = Some(if code == 0 { Ok(()) } else { Err(DriveError::Ended { code }) });
             }
             Output::Reset => self.reset(),

@@ -83,7 +83,7 @@ impl Driver<'_> {
         if !self.supervision.may_disarm {
             return;
         }
-        self.supervision.sbd.iter().for_each(|sbd| sbd.release());
+        self.supervision.sbd.iter().filter(|sbd| sbd.may_release).for_each(|sbd| sbd.release());
         self.handshake.handle_clean_exit();
         if !self.handshake.must_linger() {
             return;

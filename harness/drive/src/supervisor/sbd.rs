@@ -12,7 +12,9 @@ use std::time::Duration;
 const PID_FILE: &str = "/run/sbd.pid";
 /// The packaged unit has this file until sbd feeds the watchdog, which without a disk needs the node's ring.
 const STARTING: &str = "/run/sbd.starting";
-/// The node creates this file when the packaged unit may stop sbd, although resources stay active.
+/// The packaged unit lists here the variables that the daemon was started with. It may be older than their file.
+const VARIABLES: &str = "/run/sbd.variables";
+/// The node creates this file when the packaged unit may stop sbd.
 const RELEASED: &str = "/run/sbd.released";
 
 /// An sbd that runs or is starting.
@@ -21,6 +23,8 @@ pub struct Sbd {
     pub(crate) settings: Settings,
     /// Until sbd watches a node that has not waited for it, because it has inherited resources.
     pub(crate) late_handshake: Option<Handshake>,
+    /// Whether the node has ended in a way that allows sbd to stop.
+    pub(crate) may_release: bool,
     feeder: Feeder,
     /// The process that feeds the watchdog, and what was last done to it.
     last: Option<(Pid, Action)>,
@@ -28,15 +32,19 @@ pub struct Sbd {
 }
 
 impl Sbd {
-    /// Looks for it. The node's environment has its settings.
+    /// Looks for it. Unless the packaged unit has started it, the node's environment has its settings.
     pub fn find() -> Option<Sbd> {
         // Usually there is none.
         let _ = fs::remove_file(RELEASED);
         (Path::new(STARTING).exists() || daemon().is_some()).then(|| {
-            let mut settings = Settings::read(|name| std::env::var(name).ok());
+            let listed = fs::read_to_string(VARIABLES);
+            let mut settings = Settings::read(|name| match &listed {
+                Ok(text) => text.lines().find_map(|line| Some(line.strip_prefix(name)?.strip_prefix('=')?.to_owned())),
+                Err(_) => std::env::var(name).ok(),
+            });
             settings.watchdog.take_if(|(device, _)| Watchdog::check(device.as_ref()).is_err());
             let feeder = Feeder::new(Duration::from_secs(1));
-            Sbd { settings, late_handshake: None, feeder, last: None, daemon: None }
+            Sbd { settings, late_handshake: None, may_release: false, feeder, last: None, daemon: None }
         })
     }
 
@@ -76,7 +84,7 @@ impl Sbd {
         self.daemon.is_some()
     }
 
-    /// The node has left cleanly, and sbd has to outlive it.
+    /// The node has left cleanly, and sbd may stop after it.
     pub(crate) fn release(&self) {
         // Without the file, the machine is reset under its unmanaged resources.
         let _ = fs::write(RELEASED, "");

@@ -50,6 +50,8 @@ pub struct Settings {
     /// The device and the timeout for [`NodeConfig::watchdog`](crate::NodeConfig::watchdog), if sbd resets a machine
     /// whose node hangs. With a disk it does not.
     pub watchdog: Option<(String, Duration)>,
+    /// Other nodes may fence this one through sbd's disk. Also true if the settings do not rule that out.
+    pub has_disk: bool,
     /// For the log: values that are invalid, or that keep sbd from counting as the watchdog.
     pub warnings: Vec<String>,
 }
@@ -60,11 +62,15 @@ impl Settings {
         let text = |name: &str| variable(name).filter(|text| !text.trim().is_empty());
         // sbd's defaults say nothing about an sbd whose file the node has not been given.
         if VARIABLES.iter().all(|name| variable(name).is_none()) {
-            return Settings::unreliable("the node's environment has no variables SBD_*");
+            return Settings::unreliable("the node's environment has no variables SBD_*", true);
         }
-        let options = match options(&text("SBD_OPTS").unwrap_or_default()) {
+        let (line, has_device) = (text("SBD_OPTS").unwrap_or_default(), text("SBD_DEVICE").is_some());
+        let options = match options(&line) {
             Ok(options) => options,
-            Err(word) => return Settings::unreliable(&format!("SBD_OPTS has '{word}'")),
+            // Beside an unknown option, any `d` may be the option `-d`.
+            Err(word) => {
+                return Settings::unreliable(&format!("SBD_OPTS has '{word}'"), has_device || line.contains('d'));
+            }
         };
         let given = |letter| options.iter().filter(move |(it, _)| *it == letter).map(|(_, value)| value.as_str());
         let mut warnings = Vec::new();
@@ -82,7 +88,7 @@ impl Settings {
         let waits_for_ping = watches && is("SBD_SYNC_RESOURCE_STARTUP", false);
         let device = given('w').next_back().map(str::to_owned).or_else(|| text("SBD_WATCHDOG_DEV"));
         let device = device.unwrap_or_else(|| "/dev/watchdog".to_owned());
-        let has_disk = given('d').next().is_some() || text("SBD_DEVICE").is_some();
+        let has_disk = given('d').next().is_some() || has_device;
         let mut watchdog = None;
         if watches && feeds && !has_disk && device != "/dev/null" {
             match timeout(given('1').next_back(), text("SBD_WATCHDOG_TIMEOUT").as_deref()) {
@@ -91,11 +97,11 @@ impl Settings {
                 Err(setting) => warnings.push(format!("{UNRELIABLE}: {setting} is no time of a second or more")),
             }
         }
-        Settings { waits_for_ping, watchdog, warnings }
+        Settings { waits_for_ping, watchdog, has_disk, warnings }
     }
 
-    fn unreliable(why: &str) -> Settings {
-        Settings { warnings: vec![format!("{UNRELIABLE}: {why}")], ..Settings::default() }
+    fn unreliable(why: &str, has_disk: bool) -> Settings {
+        Settings { has_disk, warnings: vec![format!("{UNRELIABLE}: {why}")], ..Settings::default() }
     }
 }
 
@@ -210,6 +216,18 @@ mod tests {
         assert!(!settings("SBD_PACEMAKER=no").waits_for_ping);
         let unknown = Settings::read(|_| None);
         assert_eq!((unknown.waits_for_ping, unknown.watchdog, unknown.warnings.len()), (false, None, 1));
+    }
+
+    #[test]
+    fn sbd_has_a_disk_unless_its_settings_rule_that_out() {
+        for disk in ["SBD_DEVICE=/dev/b", "SBD_OPTS=-d /dev/b", "SBD_OPTS=-Tdb"] {
+            assert!(settings(disk).has_disk, "{disk}");
+        }
+        for none in ["", "SBD_DEVICE=", "SBD_OPTS=-w /dev/dog", "SBD_OPTS=-T"] {
+            assert!(!settings(none).has_disk, "{none}");
+        }
+        assert!(Settings::read(|_| None).has_disk);
+        assert!(Settings::read(|name| Some(if name == "SBD_OPTS" { "-T" } else { "/b" }.to_owned())).has_disk);
     }
 
     #[test]
