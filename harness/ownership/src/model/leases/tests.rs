@@ -21,14 +21,20 @@ fn explore(setup: Setup, beginnings: Vec<Vec<Action>>, [changes, faults, slow]: 
     (found, checker.discovery(RECOVERS).is_some())
 }
 
-fn assert_safe(quorum: Quorum, quick: &[Limits], full: &[Limits]) {
+fn assert_safe(quorum: Quorum) {
+    let all: &[Limits] = match (quorum.all().count_ones(), is_full()) {
+        (..=3, false) => &[[3, 1, 0], [2, 0, 1]],
+        (..=3, true) => &[[4, 1, 0], [3, 2, 0], [3, 0, 1], [2, 1, 1]],
+        (_, false) => &[[2, 0, 0]],
+        (_, true) => &[[3, 0, 0], [2, 1, 0]],
+    };
     let whole = |timers| vec![Configure(timers), Form(quorum.all())];
     let mut beginnings = vec![whole(QUICK), whole(LONG_TOKEN)];
     if quorum.has_device() {
         beginnings.extend([0, 1].map(|node| vec![Form(0b11), Vote(Some(node)), Form(1 << node)]));
     }
     let mut recovers = false;
-    for &limits in if is_full() { full } else { quick } {
+    for &limits in all {
         let (found, has_recovered) = explore(Setup { quorum, mutation: None }, beginnings.clone(), limits);
         assert_eq!(found, None);
         recovers |= has_recovered;
@@ -39,21 +45,20 @@ fn assert_safe(quorum: Quorum, quick: &[Limits], full: &[Limits]) {
 #[test]
 #[ignore = "slow"]
 fn a_majority_outwaits_a_lease() {
-    assert_safe(Majority(3), &[[2, 1, 0], [2, 0, 1]], &[[3, 1, 0]]);
+    assert_safe(Majority(5));
+    assert_safe(Majority(3));
 }
 
 #[test]
 #[ignore = "slow"]
 fn a_node_with_the_arbiter_outwaits_a_lease() {
-    assert_safe(Arbiter, &[[3, 1, 0], [2, 0, 1]], &[[3, 1, 0]]);
+    assert_safe(Arbiter);
 }
 
 #[test]
 #[ignore = "slow"]
 fn a_half_with_the_tie_breaker_outwaits_a_lease() {
-    assert_safe(TieBreaker(2, 1), &[[2, 2, 0], [2, 0, 1]], &[[3, 1, 0]]);
-    assert_safe(TieBreaker(4, 1), &[[2, 0, 0]], &[[2, 1, 0]]);
-    assert_safe(TieBreaker(4, 0), &[[2, 0, 0]], &[[2, 1, 0]]);
+    [TieBreaker(2, 0), TieBreaker(2, 1), TieBreaker(4, 0), TieBreaker(4, 1)].into_iter().for_each(assert_safe);
 }
 
 /// In each case the holder's machine loses a write, and boots with longer timers while it is alone with the arbiter.
