@@ -58,7 +58,8 @@ impl Fencer {
     }
 
     /// Begins the waits for watchdogs anew, because their targets may have had quorum until now.
-    fn restart_watchdog_waits(&mut self) {
+    #[doc(hidden)]
+    pub fn restart_watchdog_waits(&mut self) {
         let wait = self.watchdog.unwrap_or_default();
         for countdown in self.operations.values_mut().filter_map(|it| it.owned.as_mut()?.watchdog.as_mut()) {
             countdown.wait = countdown.wait.max(wait);

@@ -164,16 +164,12 @@ impl DeviceSettings {
 }
 
 impl DeviceSettings {
-    /// How long after the loss of a member the others may be without the device's decision, if they need the time
-    /// `ring` to form a new ring.
+    /// How long a new ring may have to wait for the device's decision.
     #[doc(hidden)]
-    pub fn longest_vote(&self, ring: Duration) -> Duration {
-        let checked = ring + self.heuristics.as_ref().map_or(Duration::ZERO, |it| it.sync_timeout);
-        let decided = match self.model {
-            DeviceModel::Net(_) => checked.max(crate::quorum::arbiter::silence_limit(heartbeat(self.timeout))),
-            _ => Duration::MAX,
-        };
-        decided.min(ring + self.sync_timeout)
+    pub fn longest_vote(&self) -> Duration {
+        let DeviceModel::Net(_) = self.model else { return self.sync_timeout };
+        let checks = self.heuristics.as_ref().map_or(Duration::ZERO, |it| it.sync_timeout);
+        (checks + crate::quorum::arbiter::silence_limit(heartbeat(self.timeout))).min(self.sync_timeout)
     }
 }
 

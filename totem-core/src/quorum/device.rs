@@ -79,6 +79,12 @@ pub trait Device {
         None
     }
 
+    /// If its arbiter tells: a number that changes whenever a ring without this node may have had the vote.
+    #[doc(hidden)]
+    fn interruptions(&self) -> Option<u64> {
+        None
+    }
+
     /// Whether its arbiter treats votes as leases, once that is known.
     #[doc(hidden)]
     fn has_leases(&self) -> Option<bool> {

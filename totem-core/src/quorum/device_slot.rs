@@ -14,6 +14,11 @@ const NAME_LENGTH: std::ops::RangeInclusive<usize> = 1..=254;
 #[doc(hidden)]
 pub const ARBITER_HAS_LEASES: &str = "runtime.votequorum.qdevice_leases";
 
+/// The run-time key with the sequence of a ring that gets the vote, if no ring without this node has had it since the
+/// key was last set. Otherwise it is 0.
+#[doc(hidden)]
+pub const ARBITER_KEPT_VOTE: &str = "runtime.votequorum.qdevice_kept_vote";
+
 /// The state of the device.
 #[derive(Clone, Debug, Default)]
 pub(super) struct DeviceSlot {
@@ -25,6 +30,8 @@ pub(super) struct DeviceSlot {
     /// Its vote was withdrawn or has expired. The flag in this node's record also follows the node's own messages.
     pub(super) is_withdrawn: bool,
     has_leases: Option<bool>,
+    /// The last ring that has got the vote, and the device's interruptions then.
+    last_vote: Option<(RingId, u64)>,
     registering: bool,
 }
 
@@ -120,6 +127,13 @@ impl VoteQuorum {
         if let Some(has_leases) = device.has_leases().filter(|&it| self.device.has_leases.replace(it) != Some(it)) {
             self.key(ARBITER_HAS_LEASES, Value::U8(has_leases.into()));
         }
+        if let Some(count) = device.interruptions().filter(|_| vote)
+            && let before = self.device.last_vote.replace((ring, count))
+            && before != Some((ring, count))
+        {
+            let is_kept = before.is_some_and(|(_, before)| before == count);
+            self.key(ARBITER_KEPT_VOTE, Value::U64(if is_kept { ring.seq } else { 0 }));
+        }
         let _ = self.device_poll(now, name, vote, ring);
     }
 
@@ -127,7 +141,7 @@ impl VoteQuorum {
     /// last vote counts, but no longer than that.
     pub fn device_replaced(&mut self, lease_end: Duration) {
         // The key is published again, which tells its readers that the vote comes over another connection.
-        self.device.has_leases = None;
+        (self.device.has_leases, self.device.last_vote) = (None, None);
         if !self.device.awaits_poll {
             self.device.expires = self.device.expires.map(|at| at.min(lease_end));
         }

@@ -30,7 +30,7 @@ mod wire;
 
 pub use calculator::{Change, Decision, Electorate, History, Situation, Threshold, Voter, decide, threshold};
 pub use device::{Device, DeviceInput, DeviceOutput};
-pub use device_slot::ARBITER_HAS_LEASES;
+pub use device_slot::{ARBITER_HAS_LEASES, ARBITER_KEPT_VOTE};
 pub use disk::SharedDisk;
 pub use fixed::Quorum;
 pub use log::{Level, LogLine};

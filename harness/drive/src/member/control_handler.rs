@@ -266,6 +266,13 @@ impl Desk {
         self.shutdown.map_or(Ok(()), Err)
     }
 
+    /// Keeps tools from changing what gives quorum. A node's services judge that by the configuration alone.
+    #[cfg(feature = "node")]
+    pub(crate) fn fix_votes(&mut self) {
+        let keys = ["quorum.two_node", "quorum.expected_votes", "quorum.votes", "quorum.device.votes"];
+        keys.iter().for_each(|key| self.map.make_read_only(key));
+    }
+
     /// Carries out what writing some keys causes [QG-2.16].
     fn key_was_set(&mut self, key: &str, member: &mut Member) {
         if key == "quorum.cancel_wait_for_all" {

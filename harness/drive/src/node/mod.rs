@@ -340,6 +340,7 @@ impl<'g> Driver<'g> {
             }
         }
         io.transport.flush();
+        io.desk.fix_votes();
         let directory = io.disk.path().display().to_string();
         beside.shelf.eraser = Some(io.disk.erase_secrets(beside.shelf.inputs.clone()).map_err(DriveError::Sockets)?);
         let (member, services) = node.into_parts();

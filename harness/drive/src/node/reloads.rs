@@ -48,7 +48,7 @@ type Read = Result<(Reread, Option<Guard>), ReloadError>;
 /// A configuration that was read, and why.
 pub(super) enum ReloadEvent {
     /// A tool wants the whole cluster to reload. The other nodes are told only if this node can use its file.
-    Checked(Result<(), ReloadError>, Box<ToolRequest>),
+    Checked(Result<Box<Config>, ReloadError>, Box<ToolRequest>),
     /// The whole cluster reloads. With `true`, it is a step of a push, which has checked the change.
     Read(Box<Read>, bool),
     /// The admin server wants this node to reload.
@@ -179,7 +179,9 @@ impl Driver<'_> {
         let ring = self.ring.remote();
         self.read_again(move |read| {
             ReloadEvent::Checked(
-                read.and_then(|(read, protection)| ring.prepare(read.config, protection)),
+                read.and_then(|(read, protection)| {
+                    ring.prepare(read.config.clone(), protection).map(|()| read.config.into())
+                }),
                 Box::new(ask),
             )
         });
@@ -208,18 +210,21 @@ impl Driver<'_> {
     }
 
     pub(super) fn handle_reload_event(&mut self, event: ReloadEvent) {
+        let check = |config: &Config| self.node.check_reload(config).map_err(ReloadError::Refused);
         match event {
-            ReloadEvent::Checked(Ok(()), ask) => {
-                let ToolRequest { question, caller, host, reply } = *ask;
-                self.reloads.tools.push(reply);
-                let (reply, _) = oneshot::channel();
-                self.ring.send(Command::Ask(ToolRequest { question, caller, host, reply }));
-            }
-            ReloadEvent::Checked(Err(error), ask) => {
-                self.refuse(&error);
-                let _ = ask.reply.send(Reply::Answer(REFUSED));
-            }
-            ReloadEvent::Read(read, is_pushed) => match *read {
+            ReloadEvent::Checked(config, ask) => match config.and_then(|config| check(&config)) {
+                Ok(()) => {
+                    let ToolRequest { question, caller, host, reply } = *ask;
+                    self.reloads.tools.push(reply);
+                    let (reply, _) = oneshot::channel();
+                    self.ring.send(Command::Ask(ToolRequest { question, caller, host, reply }));
+                }
+                Err(error) => {
+                    self.refuse(&error);
+                    let _ = ask.reply.send(Reply::Answer(REFUSED));
+                }
+            },
+            ReloadEvent::Read(read, is_pushed) => match read.and_then(|read| check(&read.0.config).map(|()| read)) {
                 Ok((Reread { config, mut remarks, text, .. }, protection)) => {
                     remarks.extend(reload_warning(&self.reloads.in_use, &config).filter(|_| !is_pushed));
                     remarks.iter().for_each(|text| self.note(Kind::Fault, text.clone()));

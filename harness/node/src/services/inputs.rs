@@ -234,6 +234,9 @@ impl Services {
                 self.with_watchdog(now, |it, cx| it.handle_arbiter(cx, on != 0));
                 self.output(Output::Member(member::Output::Key(key, Value::U8(on))));
             }
+            Ring::Key(key, Value::U64(sequence)) if key == totem_core::quorum::ARBITER_KEPT_VOTE => {
+                self.with_watchdog(now, |it, cx| it.handle_kept_vote(cx, sequence));
+            }
             Ring::Notice(notice) => {
                 self.watchdog.handle_notice(&notice);
                 self.output(Output::Member(member::Output::Notice(notice)));

@@ -4,6 +4,7 @@ use super::Services;
 use crate::membership::Regrouping;
 use crate::request::durability;
 use crate::storage::durable::Storage;
+use crate::supervisor::STAY_DOWN;
 use crate::watchdog::Watchdog;
 use crate::{Event, Order};
 use cib_core::replica::MemberId;
@@ -78,12 +79,24 @@ impl Services {
                 self.compare_copies(now);
             }
         }
-        self.ownership.absences.handle_quorum(&context!(self, now));
+        self.note_quorum(now);
         self.ownership.resume();
         self.begin_ownership_view();
         self.quorum_of_cib(now);
         self.show_view(now);
         self.with_peers(now, |it, cx, _| it.warn_of_pacemaker(cx));
+    }
+
+    fn note_quorum(&mut self, now: Duration) {
+        if let Some(absent) = self.ownership.absences.handle_quorum(&context!(self, now))
+            && self.ending.replace(STAY_DOWN).is_none()
+        {
+            let absent = self.name_of(absent);
+            self.call_attention(format!(
+                "this node ends, because it cannot store that it has quorum without {absent}, which would later rely on \
+                the opposite. Repair its disk, or start {absent} first"
+            ));
+        }
     }
 
     pub(super) fn show_view(&mut self, now: Duration) {
@@ -102,7 +115,7 @@ impl Services {
             self.fencing.handle_quorum_change(&context!(self, now));
         }
         self.quorum_of_cib(now);
-        self.ownership.absences.handle_quorum(&context!(self, now));
+        self.note_quorum(now);
         self.ownership.update_quorum(&context!(self, now));
         if changed {
             self.with_watchdog(now, Watchdog::handle_quorum_change);

@@ -33,7 +33,7 @@ impl Services {
             Output::LeaveGroups => self.outgoing.push(Wish::LeaveGroups),
             Output::Exit => {
                 if self.ownership.fencing_is_survivable(&context!(self, now)) {
-                    self.store_file(QUORUMS_FILE, &self.ownership.absences.history().clone());
+                    self.store_file(QUORUMS_FILE, &self.ownership.absences.history(self.config.life));
                 }
                 self.ending = Some(0);
             }

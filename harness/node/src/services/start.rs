@@ -105,7 +105,8 @@ impl Services {
         }
         // A damaged history only proves nothing.
         let history = stored.file(storage::QUORUMS_FILE).unwrap_or_default();
-        services.ownership.absences = crate::ownership::Absences::new(history, stored.ring_sequence());
+        services.ownership.absences =
+            crate::ownership::Absences::new(history, stored.sequence_on_disk(), stored.can_store());
         services.fencer.set_node_ids(services.names().clone());
         services.controller.set_nodes(services.config.whole_cluster());
         services.update_voters();

@@ -54,16 +54,17 @@ impl Services {
         if let Some(message) = crate::membership::name_announcement(&self.config, &self.attributes) {
             self.broadcast(Envelope::Attributes(message));
         }
-        let missed = self.ownership.absences.missed();
+        let quorums = self.ownership.absences.quorums();
         self.send_message(&Message::Introduction(Introduction {
-            missed,
+            quorums,
             ..self.releases.introduction(self.config.life)
         }));
     }
 
     pub(super) fn take_introduction(&mut self, now: Duration, from: NodeId, introduction: Introduction) {
         let confirmed = introduction.confirmed;
-        self.ownership.absences.handle_report(&context!(self, now), from, &introduction.missed);
+        let Introduction { incarnation, quorums, .. } = &introduction;
+        self.ownership.absences.handle_report(&context!(self, now), from, *incarnation, quorums);
         self.releases.introduced(from, introduction);
         if self.releases.is_introduced(from) {
             self.update_failure_detection();

@@ -62,6 +62,7 @@ impl Services {
                 self.fencer.set_watchdog(now, time);
             }
             Output::EndWait { operation, is_reset } => self.fencer.end_lease_wait(now, &operation, is_reset),
+            Output::RestartCountdowns => self.fencer.restart_watchdog_waits(),
             Output::Reset => self.reset_machine("it was paused for longer than the lease of its watchdog"),
             Output::Shutdown => self.controller.shutdown(now),
             Output::BeginForcedStop => self.begin_forced_stop(now),
@@ -100,6 +101,15 @@ impl Services {
             true => {}
             false => self.watchdog.handle_acknowledged(&context!(self, now), renewal),
         }
+    }
+
+    /// Call this before a configuration that was read again is used.
+    ///
+    /// # Errors
+    /// The watchdog would reset this machine. The text is for the administrator.
+    #[doc(hidden)]
+    pub fn check_reload(&self, totem: &totem_core::config::Config) -> Result<(), String> {
+        self.watchdog.check_reload(&self.last_context(), totem)
     }
 
     /// Nothing resets this machine any more, so the node asks for an unlimited lease.

@@ -38,6 +38,8 @@ pub struct Stored {
     ring_sequence: u64,
     /// How many numbers after that a ring may use before any is stored.
     reserved: u64,
+    /// The stored number, even if the clock stands in for it.
+    sequence_on_disk: u64,
     tracked_votes: u32,
     format: Option<u32>,
     /// The files that should hold a number, and do not.
@@ -54,6 +56,7 @@ impl Stored {
             let Some(content) = read(name) else { continue };
             if name == RING_FILE {
                 stored.ring_sequence = stored.number(name, &content).unwrap_or(0);
+                stored.sequence_on_disk = stored.ring_sequence;
             } else if name == TRACKING_FILE {
                 stored.tracked_votes = stored.number(name, &content).unwrap_or(0);
             } else if name == FORMAT_FILE {
@@ -114,6 +117,15 @@ impl Stored {
     pub fn counted_by_clock(self, since_1970: Duration) -> Stored {
         let clock = u64::try_from(since_1970.as_millis()).unwrap_or(u64::MAX / 2);
         Stored { ring_sequence: self.ring_sequence.max(clock), reserved: 1 << 20, ..self }
+    }
+
+    pub(crate) fn sequence_on_disk(&self) -> u64 {
+        self.sequence_on_disk
+    }
+
+    /// Whether the node stores a ring sequence before it joins a ring.
+    pub(crate) fn can_store(&self) -> bool {
+        self.reserved == 0
     }
 
     /// The last ring sequence that may be used before a higher one is stored.

@@ -103,7 +103,7 @@ impl Members {
             concurrent_transitions: true,
             ownership: true,
             inventory: true,
-            missed: Default::default(),
+            quorums: Default::default(),
         }
     }
 

@@ -38,7 +38,7 @@ fn introduction(newest: u32, confirmed: u32) -> Introduction {
         concurrent_transitions: true,
         ownership: true,
         inventory: true,
-        missed: Default::default(),
+        quorums: Default::default(),
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::Output;
 use super::{Departures, Local, StopProgress, Watchdog};
+use crate::NodeConfig;
 use crate::context::Context;
 use crate::inventory::Inventory;
 use crate::membership::Quorum;
@@ -11,6 +12,7 @@ use policy_core::coordinator::controller::NodeId;
 use policy_core::scheduler::model::{NodeFlags, ResourceFlags, base_name};
 use std::collections::BTreeSet;
 use std::time::Duration;
+use totem_core::config::{Config, Overlap, Voting};
 
 /// How long a departure waits at most for an unlimited lease.
 const GRANT_TIMEOUT: Duration = Duration::from_secs(20);
@@ -50,6 +52,22 @@ impl Watchdog {
     /// Whether absent nodes may rely on a watchdog or on quorum settings that this node no longer has.
     pub(crate) fn cannot_hold_lease(&self, cx: &Context<'_>) -> bool {
         self.declarations.is_bound() && (self.length(cx).is_none() || !self.is_quorum_exclusive)
+    }
+
+    /// Refuses quorum settings under which this node could hold no lease, while absent nodes may rely on that.
+    pub(crate) fn check_reload(&self, cx: &Context<'_>, totem: &Config) -> Result<(), String> {
+        let Overlap::Unbounded { cause, .. } = totem.quorum_overlap(Voting::CURRENT) else { return Ok(()) };
+        let config = NodeConfig { totem: totem.clone(), ..cx.config.clone() };
+        let is_stuck = !config.votes().are_in_every_quorum(&cx.group().iter().copied().collect());
+        if !(is_stuck && self.declarations.is_bound() && self.is_quorum_exclusive) || cx.is_beside_pacemaker() {
+            return Ok(());
+        }
+        let absent = config.whole_cluster().into_iter().filter(|id| !cx.group().contains(id));
+        let absent = Vec::from_iter(absent.map(|id| cx.name_of(id))).join(", ");
+        Err(format!(
+            "with {cause}, the watchdog of this node would no longer count, and absent nodes ({absent}) rely on it. \
+            Start them first, or remove them from the node list"
+        ))
     }
 
     /// Whether this machine can go on without the cluster, and not be reset.
@@ -132,7 +150,6 @@ impl Watchdog {
         match time {
             // Without a renewal it would stop feeding at once.
             Some(time) => (is_bound || self.lease.is_acknowledged()).then_some(Declaration::Limited(time)),
-            None if is_bound => Some(Declaration::Unlimited(None)),
             None => Some(Declaration::NoWatchdog),
         }
     }
@@ -201,7 +218,6 @@ impl Watchdog {
         announced.retain(|node| !joined.contains(node));
         [unanswered, awaited].into_iter().for_each(|nodes| nodes.retain(|node| !left.contains(node)));
         left.iter().for_each(|&node| self.waits.stop_awaiting(node));
-        self.restart_waits_if_tied(cx);
         if !joined.is_empty() {
             self.waits.handle_time(cx.now);
             self.waits.handle_join(cx.group().iter().copied().filter(|&id| id != cx.config.id));
@@ -212,6 +228,8 @@ impl Watchdog {
     /// The quorum of a ring is decided.
     pub(crate) fn handle_decision(&mut self, cx: &Context<'_>) {
         self.restart_waits_if_tied(cx);
+        // The requests that were made meanwhile may have renewed nothing.
+        self.lease.next_request = None;
         self.departures.announced.retain(|node| cx.members().contains(node));
     }
 

@@ -32,13 +32,12 @@ impl Lease {
     }
 }
 
-/// The time from a renewal until the next one can succeed, if a member fails just before that, and another one while
-/// the new ring is being formed.
+/// The time from a renewal until the next one can succeed, if a member fails just before that. While the new ring is
+/// being formed, another member may fail, or one may fall silent for the arbiter.
 fn grace(config: &Config) -> Duration {
     let timers = &config.totem.timers;
-    let ring = timers.token + timers.consensus;
-    let vote = DeviceSettings::read(config).ok().flatten().map(|device| device.longest_vote(ring));
-    RENEWAL_INTERVAL + (ring + timers.consensus).max(vote.map_or(Duration::ZERO, |it| it + 2 * RENEWAL_INTERVAL))
+    let vote = DeviceSettings::read(config).ok().flatten().map(|device| device.longest_vote() + RENEWAL_INTERVAL);
+    RENEWAL_INTERVAL + timers.token + timers.consensus + timers.consensus.max(vote.unwrap_or_default())
 }
 
 impl Watchdog {
@@ -50,7 +49,7 @@ impl Watchdog {
     /// stays open only while the lease outlasts its timeout: see [`Feeder`](crate::feeder::Feeder).
     pub(super) fn needs(&self, cx: &Context<'_>) -> Option<ResetTime> {
         let timeout = cx.config.watchdog?;
-        let total = self.lease.grace.max(2 * timeout + 3 * RENEWAL_INTERVAL) + cx.config.watchdog_delay;
+        let total = self.lease.grace.max(2 * (timeout + RENEWAL_INTERVAL)) + cx.config.watchdog_delay;
         // Whole milliseconds are stored and sent.
         let total = Duration::from_millis(u64::try_from(total.as_millis()).unwrap_or(u64::MAX));
         Some(ResetTime { seconds: (2 * timeout).as_secs(), total: Some(total) })

@@ -40,6 +40,8 @@ pub(crate) struct Watchdog {
     refusal: Option<String>,
     /// What the quorum device has learnt of its arbiter.
     arbiter_has_leases: Option<bool>,
+    /// The ring that has got its vote directly from an earlier ring of this node.
+    ring_with_kept_vote: Option<u64>,
     /// The attribute that is being written, and the epoch then. A write may be lost, so it is repeated in the next one.
     attribute: Option<(i64, Option<String>)>,
     /// The absent nodes whose unlimited leases a confirmation has ended, until the CIB shows that. Each has the epoch
@@ -119,6 +121,8 @@ pub(crate) enum Output {
         operation: OperationId,
         is_reset: bool,
     },
+    /// For the fencer: the waits by its clock begin anew.
+    RestartCountdowns,
     /// This machine may have outlived its fencing.
     Reset,
     /// This node has to leave the cluster.
@@ -141,6 +145,7 @@ impl Watchdog {
             departures: Departures::default(),
             refusal: None,
             arbiter_has_leases: None,
+            ring_with_kept_vote: None,
             attribute: None,
             confirmed: BTreeMap::new(),
             limited: BTreeMap::new(),

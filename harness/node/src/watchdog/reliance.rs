@@ -41,14 +41,21 @@ impl Watchdog {
         cx.config.totem.quorum_overlap(Voting { has_leases, ..Voting::CURRENT })
     }
 
-    /// Whether the members have quorum only by a device or a tie breaker, which may have favoured absent nodes before.
-    fn is_tied(&self, cx: &Context<'_>) -> bool {
-        !self.declarations.votes().are_in_every_quorum(&cx.group().iter().copied().collect())
+    /// Members that need a device or a tie breaker for their quorum may have been without it between two rings.
+    pub(super) fn restart_waits_if_tied(&mut self, cx: &Context<'_>) {
+        let members = &BTreeSet::from_iter(cx.members().iter().copied()) - &self.departures.waiting;
+        let has_kept_vote = self.ring_with_kept_vote.is_some_and(|ring| cx.membership.sequence() == Some(ring));
+        if !has_kept_vote && !self.declarations.votes().are_in_every_quorum(&members) {
+            self.restart_waits(cx);
+        }
     }
 
-    pub(super) fn restart_waits_if_tied(&mut self, cx: &Context<'_>) {
-        if self.is_tied(cx) {
-            self.restart_waits(cx);
+    /// The arbiter has voted for the ring with this sequence, and for none without this node since it last said so.
+    /// With 0, it may have.
+    pub(crate) fn handle_kept_vote(&mut self, cx: &Context<'_>, sequence: u64) {
+        self.ring_with_kept_vote = Some(sequence).filter(|&it| it != 0);
+        if sequence == 0 {
+            self.restart_waits_if_tied(cx);
         }
     }
 
@@ -66,6 +73,7 @@ impl Watchdog {
             // Between two connections such an arbiter may have given the vote to a lost node, while this one kept its
             // quorum.
             self.restart_waits(cx);
+            self.outbox.push(Output::RestartCountdowns);
         }
     }
 

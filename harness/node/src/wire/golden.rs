@@ -287,7 +287,7 @@ fn written(format: u32) -> Vec<String> {
         concurrent_transitions: false,
         ownership: false,
         inventory: false,
-        missed: Default::default(),
+        quorums: Default::default(),
     };
     let later = Introduction { reads_bulk: true, ..introduction.clone() };
     let newest = Introduction { concurrent_transitions: true, ownership: true, ..later.clone() };
@@ -309,7 +309,8 @@ fn written(format: u32) -> Vec<String> {
         "introduction-inventory".to_owned(),
         Message::Introduction(Introduction { inventory: true, ..newest.clone() }),
     )];
-    let missed = Message::Introduction(Introduction { inventory: true, missed: [(2, 300)].into(), ..newest });
+    let quorums = super::Quorums { together_since: [(2, 300)].into(), earlier_incarnation: 7 };
+    let quorums = Message::Introduction(Introduction { inventory: true, quorums, ..newest });
     let migration = super::migration::samples().map(|it| ("migration".to_owned(), Message::Migration(it)));
     let watchdogs = super::watchdogs::samples().map(|it| ("watchdogs".to_owned(), Message::Watchdogs(it)));
     let newer = newer.into_iter().chain(ownership).chain(inventory).chain(migration).chain(watchdogs);
@@ -317,7 +318,7 @@ fn written(format: u32) -> Vec<String> {
     let [known, ..] = super::watchdogs::samples();
     let totals = Message::Watchdogs(known.with_totals(&[(1, 13_410), (2, 15_000)].into()));
     let newer = newer.chain([("ownership-holdings".to_owned(), holdings), ("watchdogs-totals".to_owned(), totals)]);
-    let newer = newer.chain([("introduction-missed".to_owned(), missed)]);
+    let newer = newer.chain([("introduction-quorums".to_owned(), quorums)]);
     let all = first.chain(newer.filter(|_| format > 1));
     let hex = |bytes: Vec<u8>| bytes.iter().map(|b| format!("{b:02x}")).collect::<String>();
     all.map(|(kind, message)| format!("{kind} {}", hex(message.encode(STAMP, format)))).collect()

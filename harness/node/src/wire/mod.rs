@@ -43,7 +43,7 @@ pub(crate) mod watchdogs;
 
 pub(crate) use orders::Orders;
 pub(crate) use records::{Finding, Inquiry};
-pub(crate) use releases::{Confirmation, Introduction, PACEMAKERS};
+pub(crate) use releases::{Confirmation, Introduction, PACEMAKERS, Quorums};
 
 use self::packed::Packed;
 
@@ -204,8 +204,8 @@ impl Message {
                 let count = flags.iter().rposition(|&flag| flag).map_or(0, |last| last + 1);
                 let mut body = encoded(introduction);
                 body.extend(flags[..count].iter().flat_map(encoded));
-                if inventory && !introduction.missed.is_empty() {
-                    body.extend(encoded(&introduction.missed));
+                if inventory && introduction.quorums != Quorums::default() {
+                    body.extend(encoded(&introduction.quorums));
                 }
                 frame(stamp, "introduction", &body)
             }
@@ -294,7 +294,7 @@ impl Message {
                     concurrent_transitions,
                     ownership,
                     inventory,
-                    missed: fields.next()?.unwrap_or_default(),
+                    quorums: fields.next()?.unwrap_or_default(),
                     ..first
                 }))
             }),

@@ -35,9 +35,18 @@ pub struct Introduction {
     /// Whether it announces migrations, stores leases, and probes at the end of maintenance. This is the fifth field.
     #[serde(skip)]
     pub(crate) inventory: bool,
-    /// For each other node, a ring after which the sender has had no quorum without it. This is the sixth field.
+    /// The sender's last quorums. This is the sixth field.
     #[serde(skip)]
-    pub(crate) missed: BTreeMap<u32, u64>,
+    pub(crate) quorums: Quorums,
+}
+
+/// With whom a node has had quorum ([OW-5.4]).
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Quorums {
+    /// For each other node, the sequence of a ring with it, since which there has been no quorum without it.
+    pub(crate) together_since: BTreeMap<u32, u64>,
+    /// The process that has stored this for the present one, or 0.
+    pub(crate) earlier_incarnation: u32,
 }
 
 impl Introduction {

@@ -17,7 +17,7 @@ fn introduction() -> Introduction {
         concurrent_transitions: true,
         ownership: true,
         inventory: true,
-        missed: Default::default(),
+        quorums: Default::default(),
     }
 }
 

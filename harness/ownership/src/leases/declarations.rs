@@ -309,11 +309,8 @@ impl Declarations {
             Declaration::Limited(time) if !self.is_bound && self.allowed(time).is_none() => self.unlimited(time),
             Declaration::Limited(time) if !self.lower_limit(time) => return,
             Declaration::Unlimited(Some(time)) => self.unlimited(time),
-            Declaration::NoWatchdog if !self.is_bound => {
-                // It would bind the next boot.
-                self.set_limit(None);
-                wanted
-            }
+            // An absent node may still know a time, which a confirmation would bring back.
+            Declaration::NoWatchdog if self.is_bound || self.limit().is_some() => Declaration::Unlimited(None),
             other => other,
         };
         let known = self.known.table.0.get(&self.me).copied();
@@ -384,6 +381,7 @@ impl Declarations {
             Message::Known(ref table) => {
                 // It has told nothing when it joined, and the others wait for that.
                 let was_silent = self.known.table.0.is_empty();
+                self.heed_earlier_declaration(table);
                 if self.merge(table) && was_silent {
                     self.broadcast();
                 }
@@ -392,6 +390,20 @@ impl Declarations {
                 self.note_holder(from);
             }
             Message::Stored(..) => {}
+        }
+    }
+
+    /// Keeps to a declaration of an earlier process that the disk lacks, because it is new or restored.
+    fn heed_earlier_declaration(&mut self, table: &Table) {
+        let known = self.known.table.0.get(&self.me);
+        let Some(&(_, declaration)) = table.0.get(&self.me).filter(|it| self.declared.is_none() && Some(*it) > known)
+        else {
+            return;
+        };
+        if let Some(time) = declaration.time() {
+            // With a limit, this boot has begun bound, and an unlimited lease may have freed it.
+            self.is_bound |= self.limit().is_none() || matches!(declaration, Declaration::Limited(_));
+            self.lower_limit(time);
         }
     }
 

@@ -135,8 +135,12 @@ impl Simulation {
     /// A node that runs puts its file into use. Only a new node list makes it replace its quorum device.
     pub(crate) fn reload(&mut self, at: NodeIx, has_new_list: bool) {
         let config = self.hosts[at].config.totem.clone();
-        let mut refusal = None;
-        self.with_ring(at, |ring, now| refusal = ring.member().reconfigure(now, &config).err());
+        let mut refusal = self.hosts[at].node.as_mut().and_then(|node| node.parts().1.check_reload(&config).err());
+        if refusal.is_none() {
+            self.with_ring(at, |ring, now| {
+                refusal = ring.member().reconfigure(now, &config).err().map(|it| it.to_string())
+            });
+        }
         if let Some(error) = refusal {
             return self.note(Some(at), Kind::Fault, format!("cannot reload its configuration: {error}"));
         }

@@ -76,6 +76,8 @@ impl ProtocolChecker {
                     .insert(change.group.as_bytes().to_vec(), change.members.iter().map(|m| m.node.0).collect());
                 listener.open.retain(|(_, of), _| change.left.iter().all(|process| process.node.0 != *of));
             }
+            // Only the node that plays Pacemaker is in this group, for its simulated watchdog.
+            Output::Message { group, .. } if group.as_bytes() == b"metronome-leases" => {}
             Output::Message { group, from, payload, .. } => {
                 let sender = names.iter().find(|(id, _)| *id == from.0).map_or("", |(_, name)| name);
                 let checked = read(payload, sender).and_then(|message| {

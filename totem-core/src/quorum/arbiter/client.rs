@@ -86,6 +86,8 @@ pub struct ArbiterClient {
     kept_until: Option<Duration>,
     /// What the last arbiter has said about itself.
     has_leases: Option<bool>,
+    /// How many votes it has received that may have been with another ring before.
+    interruptions: u64,
     reconnect_at: Option<Duration>,
     attempts: u64,
     outputs: VecDeque<DeviceOutput>,
@@ -111,6 +113,7 @@ impl ArbiterClient {
             lease_end: None,
             kept_until: None,
             has_leases: None,
+            interruptions: 0,
             reconnect_at: None,
             attempts: 0,
             outputs: VecDeque::from([DeviceOutput::Connect]),
@@ -237,6 +240,7 @@ impl ArbiterClient {
     }
 
     fn handle_message(&mut self, now: Duration, message: Message) {
+        self.interruptions += u64::from(message.vote == Some(Vote::Ack) && !message.is_kept);
         match (self.stage, message.kind) {
             (Stage::Preinit, Kind::PreinitReply) if message.tls != Some(2) => {
                 self.stage = Stage::Init;
@@ -439,6 +443,10 @@ impl Device for ArbiterClient {
 
     fn lease_end(&self) -> Option<Duration> {
         self.kept_until.or(self.lease_end).filter(|_| !self.outlives_arbiter())
+    }
+
+    fn interruptions(&self) -> Option<u64> {
+        Some(self.interruptions)
     }
 
     fn has_leases(&self) -> Option<bool> {

@@ -12,6 +12,9 @@ use crate::wire::NodeId;
 /// arbiter lists it only for clients that do.
 pub(super) const LEASES: u16 = 0x4d4c;
 
+/// An empty option of a vote: since the last one on this connection, no ring without the receiver has had the vote.
+pub(super) const KEPT: u16 = 0x4d4d;
+
 /// How long after a client's last message the arbiter may give its vote to others.
 pub(crate) fn silence_limit(heartbeat: Duration) -> Duration {
     heartbeat.mul_f64(1.5)
@@ -27,6 +30,20 @@ pub(super) struct Lease {
 }
 
 impl Arbiter {
+    /// A client is given the vote. Returns whether to tell it that no ring without it has had the vote meanwhile.
+    pub(super) fn note_vote(&mut self, id: ClientId) -> bool {
+        let Some(cluster) = self.cluster_of(id) else { return false };
+        let Ok(session) = self.session(id) else { return false };
+        let is_kept = std::mem::replace(&mut session.keeps_vote, true) && session.has_leases;
+        let members = session.report.members().to_vec();
+        let others =
+            self.clients.iter_mut().filter(|(other, it)| *other != id && it.cluster.as_ref() == Some(&cluster));
+        for session in others.filter_map(|(_, it)| it.session.as_mut()) {
+            session.keeps_vote &= members.contains(&session.report.node);
+        }
+        is_kept
+    }
+
     /// Keeps the vote of a client that is gone, for as long as silence would have kept it.
     pub(super) fn keep_lease(&mut self, now: Duration, client: &Client) {
         let holder = client.session.as_ref().filter(|session| session.may_have_vote && now < client.silent_until);

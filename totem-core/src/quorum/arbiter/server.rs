@@ -61,6 +61,10 @@ pub(super) struct Session {
     pub(super) has_old_vote: bool,
     /// Whether its ring had the vote when it connected, and no other ring is known to have it.
     pub(super) renews_vote: bool,
+    /// Whether the client treats votes as leases.
+    pub(super) has_leases: bool,
+    /// Whether it was given the vote, and no ring without it has been since.
+    pub(super) keeps_vote: bool,
 }
 
 /// State of the even-split algorithm for one cluster.
@@ -201,7 +205,8 @@ impl Arbiter {
     }
 
     pub(super) fn send(&mut self, to: ClientId, message: &Message) {
-        self.outputs.push_back(ArbiterOutput::Send { to, bytes: message.encode() });
+        let is_kept = message.vote == Some(Vote::Ack) && self.note_vote(to);
+        self.outputs.push_back(ArbiterOutput::Send { to, bytes: Message { is_kept, ..message.clone() }.encode() });
     }
 
     fn close(&mut self, now: Duration, id: ClientId) {
@@ -293,6 +298,8 @@ impl Arbiter {
                 grace_end,
                 has_old_vote: grace_end.is_some(),
                 renews_vote: false,
+                has_leases: message.options.as_ref().is_some_and(|theirs| theirs.contains(&LEASES)),
+                keeps_vote: false,
             });
         }
         let known: Vec<u16> = (0..=17).collect();

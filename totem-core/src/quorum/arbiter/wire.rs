@@ -3,6 +3,7 @@
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
+use super::leases::KEPT;
 use super::terms::{ArbiterError, Heuristics, Kind, ListType, Preference, Vote};
 use crate::wire::{NodeId, RingId};
 
@@ -47,6 +48,7 @@ pub struct Message {
     pub preference: Option<Preference>,
     pub heuristics: Heuristics,
     pub keep_active: Option<bool>,
+    pub is_kept: bool,
 }
 
 impl Message {
@@ -76,6 +78,7 @@ impl Message {
             preference: None,
             heuristics: Heuristics::Undefined,
             keep_active: None,
+            is_kept: false,
         }
     }
 
@@ -95,7 +98,7 @@ impl Message {
             Kind::HeuristicsChangeReply => &[0, 19, 13, 22],
             _ => &[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 14, 17, 18, 19, 13, 20, 21, 22, 23],
         };
-        for option in tail {
+        for option in tail.iter().chain([&KEPT]) {
             self.put_option(&mut body, *option);
         }
         let mut out = BytesMut::with_capacity(HEADER + body.len());
@@ -145,6 +148,7 @@ impl Message {
                 Heuristics::Pass => put(&[1]),
                 Heuristics::Fail => put(&[2]),
             },
+            KEPT if self.is_kept => put(&[]),
             23 => self.keep_active.iter().for_each(|v| put(&[u8::from(*v)])),
             _ => {}
         }
@@ -227,6 +231,7 @@ impl Message {
                     _ => Heuristics::Undefined,
                 };
             }
+            KEPT => self.is_kept = true,
             23 => self.keep_active = Some(exact::<1>(value)?[0] != 0),
             _ => {}
         }
