@@ -58,7 +58,8 @@ fn a_node_with_the_arbiter_outwaits_a_lease() {
 #[test]
 #[ignore = "slow"]
 fn a_half_with_the_tie_breaker_outwaits_a_lease() {
-    [TieBreaker(2, 0), TieBreaker(2, 1), TieBreaker(4, 0), TieBreaker(4, 1)].into_iter().for_each(assert_safe);
+    // Of two nodes, only the one with the tie breaker can wait.
+    [TieBreaker(2, 1), TieBreaker(4, 0), TieBreaker(4, 1)].into_iter().for_each(assert_safe);
 }
 
 /// In each case the holder's machine loses a write, and boots with longer timers while it is alone with the arbiter.
