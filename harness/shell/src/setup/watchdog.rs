@@ -35,7 +35,7 @@ fn timeout(cib: &Document) -> Option<&str> {
 fn warning(config: &Config) -> Option<String> {
     let with = |voting, effect: &str| match config.quorum_overlap(voting) {
         Overlap::Unbounded { cause, remedy } => Some(format!(
-            "stonith-watchdog-timeout {effect}: with {cause}, both sides of a split network can have quorum, so a \
+            "stonith-watchdog-timeout {effect}: with {cause}, both sides of a split network may have quorum, so a \
              watchdog does not count as fencing. Configure a fence device, or {remedy}"
         )),
         Overlap::None | Overlap::Bounded(_) => None,

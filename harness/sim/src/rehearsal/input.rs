@@ -28,6 +28,8 @@ pub(super) struct Input {
     pub(super) script: Script,
     /// See [`Ring::unsimulated_quorum`].
     unsimulated_quorum: Vec<(String, String)>,
+    /// Whether `corosync.conf` has no node list. A run always has one.
+    lacks_node_list: bool,
     /// The real numbers of the links, if they are known.
     pub(super) links: Vec<u8>,
     /// In seconds since 1970.
@@ -114,6 +116,7 @@ impl Input {
             cib,
             script,
             unsimulated_quorum: ring.unsimulated_quorum(),
+            lacks_node_list: rehearsal.corosync.is_some() && ring.members().is_empty(),
             links: ring.links(),
             date,
             ignored: rehearsal.ignored.clone(),
@@ -129,7 +132,9 @@ impl Input {
     pub(super) fn watchdog_obstacle(&self, voting: Voting) -> Option<(&'static str, &'static str)> {
         let mut corosync = Corosync::of(&self.script);
         corosync.script.scenario.quorum.extend(self.unsimulated_quorum.iter().cloned());
-        match corosync.config(0).ok()?.totem.quorum_overlap(voting) {
+        let mut config = corosync.config(0).ok()?.totem;
+        config.implicit_nodes = self.lacks_node_list;
+        match config.quorum_overlap(voting) {
             Overlap::Unbounded { cause, remedy } => Some((cause, remedy)),
             Overlap::None | Overlap::Bounded(_) => None,
         }

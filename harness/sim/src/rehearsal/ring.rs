@@ -23,6 +23,9 @@ const QUORUM_KEYS: [&str; 14] = [
     "device.net.algorithm",
     "device.net.tie_breaker",
 ];
+/// The beginnings of other keys of that section, on which it depends whether a watchdog counts.
+const UNSIMULATED_QUORUM_KEYS: [&str; 5] =
+    ["expected_votes_tracking", "device.master_wins", "device.heuristics.", "device.ping.", "device.disk."];
 
 /// A cluster node.
 #[derive(Clone)]
@@ -98,8 +101,9 @@ impl Ring {
 
     /// The keys of the section `quorum` that a run lacks, but that decide whether two partitions can have quorum.
     pub(super) fn unsimulated_quorum(&self) -> Vec<(String, String)> {
-        let keys = self.0.prefixed("quorum.device.master_wins").chain(self.0.prefixed("quorum.device.heuristics."));
-        keys.filter_map(|(key, value)| Some((key.strip_prefix("quorum.")?.to_owned(), value.to_string()))).collect()
+        let keys = self.0.prefixed("quorum.").filter_map(|(key, value)| Some((key.strip_prefix("quorum.")?, value)));
+        let decides = |key: &str| UNSIMULATED_QUORUM_KEYS.iter().any(|prefix| key.starts_with(prefix));
+        keys.filter(|(key, _)| decides(key)).map(|(key, value)| (key.to_owned(), value.to_string())).collect()
     }
 
     /// A script with these members, and this ring between them.

@@ -60,10 +60,11 @@ impl<'a> View<'a> {
             )])
         } else if let Some(cause) = only_ineffective_watchdog(self.cluster, self.cluster.devices.keys()) {
             cause
-        } else if self.cluster.has_watchdogs() && (ignores_quorum(m) || self.cluster.quorum("two_node") == Some("1")) {
-            let setting = if ignores_quorum(m) { "no-quorum-policy=ignore" } else { "two_node" };
-            Cause::new(format!("a watchdog does not reset a node that may go on alone ({setting})"))
+        } else if self.cluster.has_watchdogs() && ignores_quorum(m) {
+            Cause::new("a watchdog does not reset a node that may go on alone (no-quorum-policy=ignore)")
                 .option("no-quorum-policy", "stop")
+        } else if let Some(cause) = self.cluster.ineffective_watchdog.clone() {
+            cause
         } else if m.nodes.iter().any(|node| !node.is(NodeFlags::PROBES_ALLOWED)) {
             Cause::new("a remote node is not probed (resource-discovery-enabled=false)")
         } else if !m.options.enable_startup_probes {

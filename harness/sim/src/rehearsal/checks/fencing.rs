@@ -46,7 +46,7 @@ pub(super) fn targets(m: &Model, it: &Primitive) -> Option<Cause> {
 pub(in crate::rehearsal) fn ineffective_watchdog(input: &Input) -> Option<Cause> {
     let (cause, remedy) = input.watchdog_obstacle(Voting::CURRENT)?;
     Some(Cause::new(format!(
-        "with {cause}, both sides of a split network can have quorum, so a watchdog does not count as fencing; \
+        "with {cause}, both sides of a split network may have quorum, so a watchdog does not count as fencing; \
          configure a fence device or a shared disk for sbd, or {remedy}"
     )))
 }

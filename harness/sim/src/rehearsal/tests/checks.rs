@@ -171,6 +171,23 @@ fn a_watchdog_that_depends_on_the_kind_of_arbiter_is_an_assumption() {
 }
 
 #[test]
+fn a_watchdog_is_judged_by_the_options_in_effect() {
+    let tie = |node: &str| corosync(2, 1, &format!("two_node: 1\nauto_tie_breaker: 1\nauto_tie_breaker_node: {node}"));
+    let unlisted = corosync(3, 1, "expected_votes: 3").split("nodelist").next().unwrap().to_owned();
+    for (conf, expected) in [
+        (tie("101"), None),
+        (tie("n1"), Some("two_node")),
+        (tie("101 102"), Some("several nodes in auto_tie_breaker_node")),
+        (corosync(4, 1, "expected_votes: 2\nexpected_votes_tracking: 1"), None),
+        (unlisted, Some("multicast and no list of the other nodes")),
+    ] {
+        let input = Input::read(&Rehearsal::new(&format!("node n1\nnode n2\n{WATCHDOG}")).corosync(&conf)).unwrap();
+        let cause = input.watchdog_obstacle(totem_core::config::Voting::CURRENT).map(|(cause, _)| cause);
+        assert_eq!(cause, expected, "{conf}");
+    }
+}
+
+#[test]
 fn no_fix_ends_watchdog_fencing() {
     for (nodes, quorum, key, is_harmless) in [
         (2, LMS, "wait_for_all", false),
