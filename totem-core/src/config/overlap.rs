@@ -32,13 +32,11 @@ pub enum Overlap {
 pub struct Voting {
     /// The arbiter treats its vote as a lease. `corosync-qnetd` and that of release 0.5.0 or older do not.
     pub has_leases: bool,
-    /// A node may run release 0.5.0 or older.
-    pub has_older_nodes: bool,
 }
 
 impl Voting {
-    /// All are of this release.
-    pub const CURRENT: Voting = Voting { has_leases: true, has_older_nodes: false };
+    /// The arbiter is of this release.
+    pub const CURRENT: Voting = Voting { has_leases: true };
 }
 
 /// Keeps a setting off the list, unless it `is_proved`.
@@ -139,14 +137,7 @@ fn device_overlap(
             "use ffsplit, or the arbiter of this release",
         )?;
     }
-    let heartbeat = heartbeat(timeout);
-    // How long the other side counts a vote that the arbiter has given to this one. Older nodes notice a silent
-    // arbiter later, and a reload lets their last vote count for another timeout.
-    let theirs = if voting.has_older_nodes { 2 * heartbeat + timeout } else { lease_length(heartbeat) };
-    Ok(match voting {
-        // The arbiter can then forget this side as well, and return the vote to the other one.
-        Voting { has_leases: false, .. } => Overlap::Bounded(theirs + lease_length(heartbeat)),
-        Voting { has_older_nodes: true, .. } => Overlap::Bounded(theirs),
-        Voting { .. } => Overlap::None,
-    })
+    // Without leases, the other side counts a vote that the arbiter has given to this one. The arbiter can then forget
+    // this side as well, and return the vote to the other one.
+    Ok(if voting.has_leases { Overlap::None } else { Overlap::Bounded(2 * lease_length(heartbeat(timeout))) })
 }

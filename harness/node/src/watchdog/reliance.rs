@@ -38,7 +38,7 @@ enum Setting {
 impl Watchdog {
     /// For how long a lost node may have quorum beside this one.
     fn overlap(&self, cx: &Context<'_>, has_leases: bool) -> Overlap {
-        cx.config.totem.quorum_overlap(Voting { has_leases, ..Voting::CURRENT })
+        cx.config.totem.quorum_overlap(Voting { has_leases })
     }
 
     /// Members that need a device or a tie breaker for their quorum may have been without it between two rings.
@@ -102,7 +102,7 @@ impl Watchdog {
     fn report_overlap(&mut self, cx: &Context<'_>, setting: Setting) {
         let text = match self.overlap(cx, self.arbiter_has_leases != Some(false)) {
             Overlap::Unbounded { cause, remedy } if setting != Setting::Off => Some(format!(
-                "with {cause}, both sides of a split network can have quorum, so a watchdog does not count as fencing. \
+                "with {cause}, both sides of a split network may have quorum, so a watchdog does not count as fencing. \
                 Configure a fence device, or {remedy}"
             )),
             _ => None,

@@ -400,11 +400,10 @@ impl Declarations {
         else {
             return;
         };
-        if let Some(time) = declaration.time() {
-            // With a limit, this boot has begun bound, and an unlimited lease may have freed it.
-            self.is_bound |= self.limit().is_none() || matches!(declaration, Declaration::Limited(_));
-            self.lower_limit(time);
-        }
+        // A boot that knew of a lease has begun bound, and an unlimited one may have freed it since.
+        let is_news = declaration.is_in_use() && !known.is_some_and(|(_, known)| known.is_in_use());
+        self.is_bound |= is_news || matches!(declaration, Declaration::Limited(_));
+        declaration.time().into_iter().for_each(|time| _ = self.lower_limit(time));
     }
 
     /// A node has stored the last declaration of this one.

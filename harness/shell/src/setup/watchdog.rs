@@ -41,9 +41,8 @@ fn warning(config: &Config) -> Option<String> {
         Overlap::None | Overlap::Bounded(_) => None,
     };
     // The file does not say which program the arbiter is.
-    with(Voting::CURRENT, "has no effect").or_else(|| {
-        with(Voting { has_leases: false, ..Voting::CURRENT }, "may have no effect, depending on the arbiter")
-    })
+    with(Voting::CURRENT, "has no effect")
+        .or_else(|| with(Voting { has_leases: false }, "may have no effect, depending on the arbiter"))
 }
 
 #[cfg(test)]

@@ -280,7 +280,7 @@ impl Cluster {
         }
         self.ineffective_watchdog = fencing::ineffective_watchdog(input);
         if self.ineffective_watchdog.is_none()
-            && let Some((cause, remedy)) = input.watchdog_obstacle(Voting { has_leases: false, ..Voting::CURRENT })
+            && let Some((cause, remedy)) = input.watchdog_obstacle(Voting { has_leases: false })
         {
             self.assumptions.push(format!(
                 "The arbiter is Metronome's, of this release. With {cause}, a watchdog does not count as fencing: \

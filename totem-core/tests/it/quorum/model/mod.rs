@@ -19,7 +19,7 @@ fn start(setting: &Setting) -> World {
     let own = Server::Own(Arbiter::restarted(Duration::ZERO));
     let server = if setting.voting.has_leases { own } else { Server::Foreign(qnetd::Qnetd::default()) };
     let configs = (1..=setting.votes.len()).map(|id| setting.config(id)).collect();
-    World::new(configs, server, setting.voting.has_older_nodes)
+    World::new(configs, server)
 }
 
 /// The rings that have quorum a while after these steps.
@@ -148,14 +148,6 @@ fn listed_settings_with_corosync_qnetd_keep_their_bound() {
 #[ignore = "slow"]
 fn listed_variations_of_an_arbiter_keep_their_bound() {
     check_listed(&Part::ArbiterVariations);
-}
-
-#[test]
-#[ignore = "slow"]
-fn older_releases_keep_their_bound() {
-    for has_leases in [true, false] {
-        check(&Setting::new(2, &[FFSPLIT]).with(Voting { has_leases, has_older_nodes: true }));
-    }
 }
 
 #[test]

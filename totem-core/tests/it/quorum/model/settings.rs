@@ -5,7 +5,7 @@ use std::fmt;
 use totem_core::config::{Config, DeviceSettings, Host, Mode, Overlap, Voting};
 use totem_core::quorum::{Options, Roster};
 
-pub(super) const QNETD: Voting = Voting { has_leases: false, ..Voting::CURRENT };
+pub(super) const QNETD: Voting = Voting { has_leases: false };
 
 pub(super) const WAIT: &str = "wait_for_all: 1";
 pub(super) const TIE: &str = "auto_tie_breaker: 1";

@@ -82,8 +82,6 @@ struct Node {
 pub(super) struct World {
     /// The configuration of each node.
     configs: Rc<[Config]>,
-    /// Whether a reload lets the last vote count for its whole timeout, as in release 0.5.0.
-    has_older_nodes: bool,
     has_heuristics: bool,
     nodes: Vec<Node>,
     server: Server,
@@ -145,12 +143,11 @@ impl Node {
 
 impl World {
     /// All nodes have started, and have been in one ring for a while.
-    pub(super) fn new(configs: Vec<Config>, server: Server, has_older_nodes: bool) -> World {
+    pub(super) fn new(configs: Vec<Config>, server: Server) -> World {
         let (nodes, now) = (configs.iter().map(Node::new).collect(), Duration::ZERO);
         let has_heuristics = DeviceSettings::read(&configs[0]).unwrap().is_some_and(|it| it.heuristics.is_some());
         let (configs, overlap_since, overlap) = (configs.into(), None, None);
-        let mut world =
-            World { configs, has_older_nodes, has_heuristics, nodes, server, now, counter: 0, overlap_since, overlap };
+        let mut world = World { configs, has_heuristics, nodes, server, now, counter: 0, overlap_since, overlap };
         (0..world.nodes.len()).for_each(|at| world.apply(Step::Form(1 << at)));
         [Step::Form(world.all()), Step::Wait(15)].into_iter().for_each(|step| world.apply(step));
         let votes: u32 = world.configs[0].nodes.iter().map(|node| node.votes).sum();
@@ -319,7 +316,7 @@ impl World {
         let (node, now) = (&mut self.nodes[at], self.now);
         node.close();
         let old = std::mem::replace(&mut node.device, device_of(&self.configs[at])).unwrap();
-        old.lease_end().filter(|_| !self.has_older_nodes).into_iter().for_each(|end| node.votes.device_replaced(end));
+        old.lease_end().into_iter().for_each(|end| node.votes.device_replaced(end));
         let ((ring, members), device) = (node.votes.members(), node.device.as_mut().unwrap());
         device.handle_input(now, DeviceInput::Ring { ring, members: members.to_vec() });
         device.handle_input(now, DeviceInput::Quorate(node.votes.is_quorate()));
