@@ -50,6 +50,8 @@ pub mod pacemaker {
     pub use crate::scheduler::schedule::schedule;
 }
 
+#[doc(hidden)]
+pub use cluster::copies;
 pub use cluster::{
     Cluster, ClusterError, INFINITY, Node, NodeState, Role, Service, StepResult, Time, decode_name, encode_name,
 };

@@ -46,7 +46,6 @@ impl Fitness {
             return (is_promotable || score.is_some()).then_some(Fitness::Score(score));
         }
         match (call.action.as_str(), status) {
-            _ if !is_promotable => None,
             ("start", ExitStatus::OK) => Some(Fitness::Started),
             ("demote", ExitStatus::OK) | ("monitor", ExitStatus::OK | ExitStatus::DEGRADED) => {
                 Some(Fitness::Unpromoted)

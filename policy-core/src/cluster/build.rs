@@ -65,7 +65,7 @@ fn boundaries(calls: &[Call]) -> Vec<usize> {
         };
         let changes_what_runs = match declaration {
             // A state can be recorded only while its node and resource are configured.
-            Declaration::Edit(Edit::Remove(_)) => true,
+            Declaration::Edit(Edit::Remove(_) | Edit::Forget(_)) => true,
             Declaration::Edit(Edit::Text(_)) => !stated.is_empty(),
             Declaration::Setting(setting) => matches!(&setting.set, Set::Parameters(name)
                 if has_members || stated.contains(name) || !stated.is_empty() && !services.contains(name)),

@@ -5,7 +5,7 @@ use super::error::require;
 use super::memory::Memory;
 use super::names::{Names, clone_around, within};
 use super::settings::Sets;
-use super::{ClusterError, INFINITY, Origin, monitors, removal};
+use super::{ClusterError, INFINITY, Origin, monitors, promotion, removal};
 use crate::display::simulate::CLASSES;
 use cib_core::cib::pairs;
 use cib_core::crmsh::{self, Configuration, ConfigureError, Level};
@@ -108,6 +108,7 @@ pub(super) fn edit(cib: &mut Document, edit: &Edit, origin: Origin, now: i64) ->
                 shell.copy.commit(cib);
             }
         }
+        Edit::Forget(service) => promotion::forget(cib, service, origin)?,
         Edit::Clear { resource, node } => {
             let names = Names::of(cib);
             names.node(node)?;

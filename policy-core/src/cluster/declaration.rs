@@ -87,6 +87,7 @@ pub(super) enum Set {
 pub(super) enum Edit {
     Text(String),
     Remove(String),
+    Forget(String),
     Clear { resource: String, node: String },
 }
 

@@ -289,7 +289,8 @@ impl Cluster {
     /// How fit the copy on this node is for promotion, as its agent would report it; a negative score rules it out.
     ///
     /// It is 1 by default. But once the clone has had a primary, a copy that did not run when that was last seen is
-    /// ruled out, because it may lack data. In [the CIB](Self::from_cib) of a real cluster, there is no default.
+    /// ruled out, because it may lack data. So is one on another node than that on which the service last ran before it
+    /// became promotable. In [the CIB](Self::from_cib) of a real cluster, there is no default.
     pub fn promotion_score(self, clone: impl Into<String>, node: impl Into<String>, score: i32) -> Self {
         self.condition(clone.into(), node.into(), Condition::PromotionScore(score))
     }
@@ -297,7 +298,8 @@ impl Cluster {
 
 /// # Everything else
 ///
-/// `configure`, `remove` and `clear` work on what was described before them, so that must be complete in itself.
+/// `configure`, `remove`, `forget` and `clear` work on what was described before them, so that must be complete in
+/// itself.
 impl Cluster {
     /// One of the [cluster options](cib_core::options::CLUSTER_OPTIONS), such as `no-quorum-policy`.
     pub fn option(self, name: impl Into<String>, value: impl ToString) -> Self {
@@ -316,6 +318,14 @@ impl Cluster {
     /// first, or carry out a plan in which it is in [`standby`](Self::standby) or is fenced.
     pub fn remove(self, name: impl Into<String>) -> Self {
         self.declare(Declaration::Edit(Edit::Remove(name.into())))
+    }
+
+    /// Forgets which copies have the data of a service, so that **any copy may be promoted**, as in a new service.
+    ///
+    /// Without this call, that is remembered after a [`remove`](Self::remove), and holds for a later service with the
+    /// same name, or with the same agent and parameters. Call it once, for the removed service or for the later one.
+    pub fn forget(self, service: impl Into<String>) -> Self {
+        self.declare(Declaration::Edit(Edit::Forget(service.into())))
     }
 
     /// Removes the bans and preferences of a resource for a node.

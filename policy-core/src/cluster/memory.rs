@@ -1,7 +1,7 @@
 //! What a cluster knows beyond a real one's CIB. It is kept in an element of the status, which other readers ignore.
 
 use super::agenda::{Agenda, Stage, Task};
-use super::promotion::{Holders, Replicas};
+use super::copies::{List, Lists, SOURCES};
 use super::{ClusterError, Origin};
 use crate::Step;
 use crate::scheduler::graph::{Action, ElementKind, Primitive};
@@ -26,7 +26,7 @@ pub(super) struct Memory {
     pub(super) results: u32,
     /// The names that were removed, oldest first.
     pub(super) removed: Vec<String>,
-    pub(super) replicas: Replicas,
+    pub(super) replicas: Lists,
     pub(super) agenda: Agenda,
     /// The steps that `begun` has named, and whether a result from before the node was switched off may still come.
     announced: BTreeMap<StepKey, bool>,
@@ -73,7 +73,7 @@ impl Memory {
 
     pub(super) fn note_removal(&mut self, name: &str) {
         // A later node of this name is another machine.
-        self.replicas.0.values_mut().for_each(|holders| _ = holders.nodes.remove(name));
+        self.replicas.0.values_mut().for_each(|list| list.names.retain(|node| node != name));
         self.announced.retain(|[node, service, _], is_overdue| *is_overdue || node != name && service != name);
         if !self.was_removed(name) {
             self.removed.push(name.to_owned());
@@ -83,9 +83,10 @@ impl Memory {
 
     pub(super) fn read(cib: &Document) -> Result<Memory, ClusterError> {
         let Some(top) = element(cib).map(|n| Reader(cib, n)) else { return Ok(Memory::default()) };
-        let holders = |it: Reader<'_>| {
-            let nodes = it.all("node", |node| node.value("name"))?;
-            Ok((it.value("service")?, Holders { nodes, had_primary: it.value("had-primary")? }))
+        let list = |it: Reader<'_>| {
+            let (names, source) = (it.all("node", |node| node.value("name"))?, it.choice("source", &SOURCES)?);
+            let removal = it.text("removal").map(|_| it.value("removal")).transpose()?;
+            Ok((it.value("service")?, List { names, source, definition: it.value("definition")?, removal }))
         };
         let announced = |it: Reader<'_>| {
             Ok(([it.value("node")?, it.value("service")?, it.value("operation")?], it.value("overdue")?))
@@ -97,7 +98,7 @@ impl Memory {
             origin: top.text("origin").map(|_| top.choice("origin", &ORIGINS)).transpose()?,
             results: top.value("results")?,
             removed: top.all("removed", |it| it.value("name"))?,
-            replicas: Replicas(top.all("replicas", holders)?),
+            replicas: Lists(top.all("replicas", list)?),
             agenda: Agenda::new(
                 top.all("task", read_task)?,
                 top.text("configuration").unwrap_or_default(),
@@ -121,10 +122,11 @@ impl Memory {
             cib.set_attr(top, "origin", name_of(origin, &ORIGINS));
         }
         self.removed.iter().for_each(|name| _ = cib.append_with(top, "removed", &[("name", name)]));
-        for (service, Holders { nodes, had_primary }) in &self.replicas.0 {
-            let all =
-                cib.append_with(top, "replicas", &[("service", service), ("had-primary", &had_primary.to_string())]);
-            nodes.iter().for_each(|node| _ = cib.append_with(all, "node", &[("name", node)]));
+        for (service, List { names, source, definition, removal }) in &self.replicas.0 {
+            let values = [("service", &**service), ("source", name_of(*source, &SOURCES)), ("definition", definition)];
+            let list = cib.append_with(top, "replicas", &values);
+            removal.iter().for_each(|number| cib.set_attr(list, "removal", &number.to_string()));
+            names.iter().for_each(|node| _ = cib.append_with(list, "node", &[("name", node)]));
         }
         for ([node, service, operation], is_overdue) in &self.announced {
             let step = [("node", &**node), ("service", service), ("operation", operation)];
@@ -142,7 +144,7 @@ impl Memory {
     }
 }
 
-fn name_of<T: PartialEq>(value: T, names: &[(&'static str, T)]) -> &'static str {
+pub(super) fn name_of<T: PartialEq>(value: T, names: &[(&'static str, T)]) -> &'static str {
     names.iter().find(|(_, it)| *it == value).map_or("", |(name, _)| name)
 }
 

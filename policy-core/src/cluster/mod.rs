@@ -3,6 +3,7 @@
 mod agenda;
 mod build;
 mod configuration;
+pub mod copies;
 mod declaration;
 mod describe;
 mod encoding;

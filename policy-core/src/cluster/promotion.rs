@@ -1,15 +1,19 @@
 //! Promotion scores for a cluster without agents that could report them.
 //!
-//! Only a copy that can have the primary's data gets a score: one that ran when a primary was last seen.
+//! Only a copy that can have the primary's data gets a score: one that ran when a primary was last seen, or when
+//! the service last ran as a plain one.
 
 use super::agenda::Agenda;
+use super::copies::{self, List, Lists, Source};
+use super::error::require;
 use super::history::{self, Membership};
 use super::memory::Memory;
-use super::names::within;
+use super::names::{Names, within};
+use super::settings::section;
 use super::{ClusterError, Origin, Role};
 use crate::display::report::displayed_id;
 use crate::display::simulate::Copy;
-use crate::scheduler::model::{self, Model, NodeIx, ResourceFlags, ResourceIx};
+use crate::scheduler::model::{self, Model, NodeIx, ResourceFlags, ResourceIx, base_name};
 use crate::{Options, Step};
 use cib_core::Document;
 use cib_core::cib::pairs;
@@ -18,17 +22,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The ids of default scores begin with this.
 pub(super) const DEFAULT_PREFIX: &str = "metronome-default-";
-
-/// The nodes with the newest data of each promotable service.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Replicas(pub(super) BTreeMap<String, Holders>);
-
-#[derive(Clone, Debug, Default)]
-pub(super) struct Holders {
-    pub(super) nodes: BTreeSet<String>,
-    /// False while the nodes are only those on which the service was found running.
-    pub(super) had_primary: bool,
-}
 
 pub(super) fn is_promotable(m: &Model, r: ResourceIx) -> bool {
     m[m.top(r)].is(ResourceFlags::PROMOTABLE)
@@ -43,46 +36,59 @@ fn promotable_services(m: &Model) -> BTreeMap<&str, Vec<ResourceIx>> {
     services
 }
 
-impl Replicas {
-    /// Notes the copies that run now, if one of them is promoted. One that awaits a probe may have stopped long ago.
-    pub(super) fn observe(&mut self, copy: &mut Copy<'_>, service: &str, agenda: &Agenda) {
-        let (mut nodes, mut had_primary) = (BTreeSet::new(), false);
+/// The lists of a cluster name nodes.
+impl Lists {
+    /// Notes the copies that run now, if one of them is promoted or the service is plain. One that awaits a probe may
+    /// have stopped long ago.
+    pub(super) fn observe(&mut self, copy: &mut Copy<'_>, service: &str, is_promotable: bool, agenda: &Agenda) {
+        let (mut nodes, mut has_primary) = (Vec::new(), false);
         for state in history::node_states(copy.cib).collect::<Vec<_>>() {
             let role = history::role(copy, state, service);
-            if Membership::of(copy.cib, state) == Membership::Up && role.is_some_and(|role| role != Role::Stopped) {
+            if role.is_some_and(|role| role != Role::Stopped) && Membership::of(copy.cib, state) == Membership::Up {
                 let node = copy.cib.attr(state, "uname").unwrap_or_default();
                 if !agenda.has(&Step::Probe { service: service.into(), on: node.into() }) {
-                    nodes.insert(node.to_owned());
-                    had_primary |= role == Some(Role::Promoted);
+                    nodes.push(node.to_owned());
+                    has_primary |= role == Some(Role::Promoted);
                 }
             }
         }
-        if had_primary {
-            self.0.insert(service.to_owned(), Holders { nodes, had_primary });
+        // `observe_all` adds the definitions.
+        if has_primary {
+            self.0.insert(service.to_owned(), List::new(nodes, Source::Primary, ""));
+        } else if !is_promotable && !nodes.is_empty() {
+            self.0.insert(service.to_owned(), List::of_plain(self.get(service), nodes, ""));
         }
     }
 
-    /// Does that for all services, and forgets the nodes and services that are no longer configured. If no node
-    /// with the data is left, no copy is promoted.
+    /// Does that for all services, follows the configuration, and forgets the nodes that are no longer in it. If no
+    /// node with the data is left, no copy is promoted.
     pub(super) fn observe_all(&mut self, copy: &mut Copy<'_>, m: &Model, agenda: &Agenda) {
-        let services = promotable_services(m);
-        self.0.values_mut().for_each(|holders| holders.nodes.retain(|node| m.node(node).is_some()));
-        self.0.retain(|service, _| services.contains_key(service.as_str()));
-        services.keys().for_each(|service| self.observe(copy, service, agenda));
+        let definitions = copies::definitions(copy.cib);
+        let leaves = m.top.iter().flat_map(|&top| m.leaves(top)).filter(|&r| !m[r].is(ResourceFlags::REMOVED));
+        let services = BTreeMap::from_iter(leaves.map(|r| (displayed_id(m, r), is_promotable(m, r))));
+        let defined = services.keys().filter_map(|&it| Some((it.to_owned(), definitions.get(base_name(it))?.clone())));
+        let defined = BTreeMap::from_iter(defined);
+        self.0.values_mut().for_each(|list| list.names.retain(|node| m.node(node).is_some()));
+        self.update(&defined);
+        for (service, definition) in defined {
+            self.observe(copy, &service, services[service.as_str()], agenda);
+            self.0.entry(service).and_modify(|list| list.definition = definition);
+        }
     }
 
     /// Notes a copy that runs although no step has started it.
     pub(super) fn found(&mut self, service: &str, node: &str) {
-        let holders = self.0.entry(service.to_owned()).or_default();
-        if !holders.had_primary {
-            holders.nodes.insert(node.to_owned());
+        if self.get(service).is_none() {
+            self.0.insert(service.to_owned(), List::new(Vec::new(), Source::Found, ""));
         }
+        let list = self.0.get_mut(service).filter(|it| it.source == Source::Found);
+        list.into_iter().filter(|it| !it.names.iter().any(|it| it == node)).for_each(|it| it.names.push(node.into()));
     }
 
     /// The nodes on which a service with these copies may be promoted.
     fn candidates(&self, m: &Model, service: &str, copies: &[ResourceIx]) -> BTreeSet<NodeIx> {
-        let mut nodes: BTreeSet<NodeIx> = match self.0.get(service) {
-            Some(holders) => holders.nodes.iter().filter_map(|name| m.node(name)).collect(),
+        let mut nodes: BTreeSet<NodeIx> = match self.get(service) {
+            Some(list) => list.names.iter().filter_map(|name| m.node(name)).collect(),
             None => return m.nodes_in_order().collect(),
         };
         let active = |is: fn(&Model, ResourceIx) -> bool| {
@@ -95,6 +101,25 @@ impl Replicas {
         nodes.extend(active(|m, r| m[r].role == model::Role::Promoted));
         nodes
     }
+}
+
+/// Makes a service count as new. It need not be configured.
+pub(super) fn forget(cib: &mut Document, service: &str, origin: Origin) -> Result<(), ClusterError> {
+    let is_other = Names::of(cib).resource(service).is_ok_and(|it| cib.name(it) != "primitive");
+    require(!is_other && sanitize_id(service) == service, service, "a single service")?;
+    let forgotten = List::new(Vec::new(), Source::Forgotten, "");
+    if origin.is_described() {
+        let mut memory = Memory::read(cib)?;
+        // The copies of a unique clone have a list each.
+        memory.replicas.0.entry(service.to_owned()).or_default();
+        let lists = memory.replicas.0.iter_mut().filter(|(name, _)| base_name(name) == service);
+        lists.for_each(|(_, list)| *list = forgotten.clone());
+        memory.write(cib);
+    } else {
+        let config = section(cib, "crm_config");
+        forgotten.put(cib, config, service);
+    }
+    Ok(())
 }
 
 /// Gives each copy without a score the lowest one, or one that rules it out whatever its node is preferred by.

@@ -14,7 +14,7 @@ use crate::coordinator::controller::{Report, counts_as_failure, op_status};
 use crate::display::report::{self, displayed_id};
 use crate::display::simulate::{Copy, Target};
 use crate::scheduler::graph::{Action, ElementKind, Primitive};
-use crate::scheduler::model::{Model, NodeFlags, NodeIx, ResourceIx, Symbol, Task, TextMap};
+use crate::scheduler::model::{Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Symbol, Task, TextMap};
 use crate::scheduler::status::digest::digests;
 use crate::{Options, Step};
 use cib_core::{Document, XmlNode};
@@ -304,8 +304,8 @@ impl Status<'_> {
         }
         history::record(&mut self.copy, state, &action, report, self.memory.results);
         let r = self.copies.get(service).map(|all| all[0]).or_else(|| self.model.resource(service));
-        if self.origin.is_described() && r.is_some_and(|r| is_promotable(&self.model, r)) {
-            self.memory.replicas.observe(&mut self.copy, service, &self.memory.agenda);
+        if let Some(r) = r.filter(|&r| self.origin.is_described() && !self.model[r].is(ResourceFlags::REMOVED)) {
+            self.memory.replicas.observe(&mut self.copy, service, is_promotable(&self.model, r), &self.memory.agenda);
         }
     }
 }

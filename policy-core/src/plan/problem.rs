@@ -246,7 +246,8 @@ impl fmt::Display for Problem {
             }
             Problem::NoRoom { service, on } => write!(f, "{service} stops on {on}, and no other node can take it"),
             Problem::NoPrimary { clone } => {
-                write!(f, "no copy of {clone} may be promoted; give a promotion score to one that has the data")
+                let advice = "give a promotion score to one that has the data, or call `forget` if the service is new";
+                write!(f, "no copy of {clone} may be promoted; {advice}")
             }
         }
     }

@@ -1,6 +1,6 @@
 //! What a cluster remembers about services and their data when nodes and steps fail.
 
-use crate::operator::{NOW, database, plan, ready, restored, run, settled, with};
+use crate::operator::{AGENT, NOW, database, plan, ready, restored, run, settled, with};
 use policy_core::{Cluster, ClusterError, Problem, Role, Step, StepResult};
 use std::assert_matches;
 
@@ -84,4 +84,80 @@ fn a_node_that_returns_with_the_data_takes_the_place_of_an_empty_copy() {
     assert_eq!((plan(&cluster).running("db").len(), plan(&cluster).promoted("db").len()), (1, 0));
     let cluster = settled(cluster.online(&primary));
     assert!(plan(&cluster).running("db").iter().all(|place| place.promoted && place.node == primary));
+}
+
+fn declare(cluster: Cluster, name: &str) -> Cluster {
+    cluster.service(name, AGENT).promotable("dbs", name)
+}
+
+/// Only `m1` has the data of `db`, and is off. Empty copies run on the other nodes.
+fn without_the_data() -> Cluster {
+    settled(database().promoted("db", "m1").fenced("m1"))
+}
+
+#[track_caller]
+fn assert_waits_for_m1(cluster: Cluster, service: &str) {
+    let cluster = settled(cluster);
+    assert_eq!(plan(&cluster).problems(), [Problem::NoPrimary { clone: "dbs".into() }]);
+    assert_eq!(plan(&settled(cluster.online("m1"))).promoted(service), ["m1"]);
+}
+
+#[test]
+fn a_service_that_is_declared_again_waits_for_its_data() {
+    let removed = settled(without_the_data().remove("dbs").remove("db"));
+    assert_waits_for_m1(declare(restored(&removed), "db").param("db", "port", 1), "db");
+}
+
+#[test]
+fn a_renamed_service_waits_for_its_data_also_with_later_parameters() {
+    let removed = without_the_data().remove("dbs").remove("db");
+    for cluster in [removed.clone(), settled(removed)] {
+        assert_waits_for_m1(restored(&declare(cluster, "pg")).param("pg", "port", 1), "pg");
+    }
+}
+
+#[test]
+fn a_renamed_service_waits_for_its_data_although_another_has_taken_its_name() {
+    let renamed = declare(without_the_data().remove("dbs").remove("db"), "old");
+    assert_waits_for_m1(renamed.service("db", AGENT).param("db", "port", 1), "old");
+}
+
+#[test]
+fn a_service_that_becomes_promotable_waits_for_its_last_host() {
+    let moved = settled(settled(with(&["db"]).prefers("db", "m2", 9)).prefers("db", "m1", 10));
+    let stopped = settled(moved.disable("db")).offline("m1");
+    assert_waits_for_m1(stopped.promotable("dbs", "db").enable("db"), "db");
+}
+
+#[test]
+fn a_plain_run_on_an_empty_node_does_not_replace_the_data_of_a_primary() {
+    let plain = settled(without_the_data().remove("dbs"));
+    assert_eq!(plan(&settled(plain.promotable("dbs", "db"))).promoted("db"), [""; 0]);
+}
+
+#[test]
+fn a_new_service_is_promoted_beside_the_record_of_a_removed_one() {
+    let new = declare(without_the_data().remove("dbs").remove("db"), "pg").param("pg", "port", 1);
+    assert_eq!(plan(&settled(new)).promoted("pg").len(), 1);
+}
+
+#[test]
+fn any_copy_is_promoted_after_the_old_or_the_new_name_is_forgotten() {
+    let removed = without_the_data().remove("dbs").remove("db");
+    for cluster in [declare(removed.clone().forget("db"), "pg"), restored(&declare(removed, "pg")).forget("pg")] {
+        assert_eq!(plan(&settled(cluster)).promoted("pg").len(), 1);
+    }
+    assert_matches!(database().forget("dbs").plan(NOW), Err(ClusterError::Unsuitable { .. }));
+}
+
+#[test]
+fn removed_plain_services_displace_only_each_other() {
+    let text = String::from_iter((0..300).map(|at| format!("primitive job{at} {AGENT} params number={at}\n")));
+    let cluster = without_the_data().remove("dbs").remove("db").configure(text);
+    let mut cib = (0..300).fold(cluster, |it, at| it.running(format!("job{at}"), "m2")).to_cib().unwrap();
+    let resources = cib.path(cib.root(), &["configuration", "resources"]).unwrap();
+    Vec::from_iter(cib.children(resources)).into_iter().for_each(|job| cib.remove(job));
+    let saved = Cluster::from_cib(cib).unwrap().to_cib().unwrap().write();
+    assert_eq!(saved.matches("<replicas service=\"job").count(), 256);
+    assert!(saved.contains("<replicas service=\"db\""));
 }

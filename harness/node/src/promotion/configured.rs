@@ -4,7 +4,7 @@ use crate::cib::{fencing::primitives, nvpairs};
 use cib_core::rules::{Rules, is_true, parse_boolean};
 use cib_core::xml::{Document, XmlNode};
 use policy_core::scheduler::model::base_name;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// A constraint on the place of a primary.
 #[derive(Clone, Debug)]
@@ -23,21 +23,15 @@ pub(super) struct Service {
     pub(super) is_monitored: bool,
 }
 
-#[derive(Clone, Debug, Default)]
-pub(super) struct Services {
-    pub(super) promotable: BTreeMap<String, Service>,
-    pub(super) plain: BTreeSet<String>,
-}
-
-/// All services, as the node `me` sees them.
-pub(super) fn services(cib: &Document, me: &str) -> Services {
+/// The promotable services, as the node `me` sees them.
+pub(super) fn services(cib: &Document, me: &str) -> BTreeMap<String, Service> {
     let section = |name| cib.path(cib.root(), &["configuration", name]).into_iter().flat_map(|all| cib.children(all));
     // A constraint with a pattern or a set has no key, and counts for all.
     let mut preferences: BTreeMap<Option<&str>, Vec<Preference>> = BTreeMap::new();
     for location in section("constraints").filter(|&it| cib.name(it) == "rsc_location") {
         preferences.entry(cib.attr(location, "rsc")).or_default().extend(preference(cib, location));
     }
-    let (mut services, rules) = (Services::default(), Rules::new(cib));
+    let (mut services, rules) = (BTreeMap::new(), Rules::new(cib));
     let defaults = cib.path(cib.root(), &["configuration", "rsc_defaults"]);
     for primitive in primitives(cib) {
         let Some(id) = cib.id(primitive.element).map(str::to_owned) else { continue };
@@ -51,18 +45,16 @@ pub(super) fn services(cib: &Document, me: &str) -> Services {
             top => matches!(top, Some("master" | "bundle")),
         };
         if !is_promotable {
-            services.plain.insert(id);
             continue;
         }
         let found = around.iter().map(|&it| cib.id(it)).chain([None]).filter_map(|id| preferences.get(&id)).flatten();
         let is_monitored = primitive.template.into_iter().chain([primitive.element]).any(|it| monitors(&rules, it));
         let service = Service { preferences: found.cloned().collect(), has_permanent_score: false, is_monitored };
-        services.promotable.insert(id, service);
+        services.insert(id, service);
     }
     let own = section("nodes").filter(|&it| cib.attr(it, "uname") == Some(me));
     for (name, _) in own.flat_map(|it| nvpairs(cib, it, "instance_attributes")) {
-        if let Some(service) = name.strip_prefix(super::SCORE).and_then(|it| services.promotable.get_mut(base_name(it)))
-        {
+        if let Some(service) = name.strip_prefix(super::SCORE).and_then(|it| services.get_mut(base_name(it))) {
             service.has_permanent_score = true;
         }
     }

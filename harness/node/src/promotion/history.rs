@@ -5,38 +5,25 @@ use policy_core::scheduler::model::base_name;
 
 /// Whether a result of this resource is recorded for a node.
 pub(super) fn exists(cib: &Document, node: &str, resource: &str) -> bool {
-    let own = states(cib).filter(|&it| cib.attr(it, "uname") == Some(node));
-    let mut actions = own.flat_map(|it| histories(cib, it, base_name(resource))).flat_map(|it| cib.children(it));
     // A pending action has a negative number.
-    actions.any(|it| cib.attr(it, "call-id").is_some_and(|id| !id.starts_with('-')))
+    histories(cib, node, resource).flat_map(|it| cib.children(it)).any(|op| number(cib, op, "call-id") >= Some(0))
 }
 
-/// The nodes on which a service runs, or else has stopped last.
-pub(super) fn last_hosts<'d>(cib: &'d Document, service: &str) -> Vec<&'d str> {
-    let ends = Vec::from_iter(states(cib).filter_map(|state| {
-        Some((histories(cib, state, service).filter_map(|it| ran_until(cib, it)).max()?, cib.attr(state, "uname")?))
-    }));
-    let last = ends.iter().map(|(end, _)| *end).max();
-    ends.into_iter().filter(|(end, _)| Some(*end) == last).map(|(_, node)| node).collect()
+/// Whether the last result for a node shows that the service runs there.
+pub(super) fn runs(cib: &Document, node: &str, service: &str) -> bool {
+    let last = |history| cib.children(history).max_by_key(|&op| number(cib, op, "call-id"));
+    histories(cib, node, service).filter_map(last).any(|op| {
+        number(cib, op, "rc-code") == Some(0) && !matches!(cib.attr(op, "operation"), Some("stop" | "migrate_to"))
+    })
 }
 
-fn states(cib: &Document) -> impl Iterator<Item = XmlNode> {
-    cib.path(cib.root(), &["status"]).into_iter().flat_map(|all| cib.children_named(all, "node_state"))
+fn histories(cib: &Document, node: &str, resource: &str) -> impl Iterator<Item = XmlNode> {
+    let states = cib.path(cib.root(), &["status"]).into_iter().flat_map(|all| cib.children_named(all, "node_state"));
+    let own = states.filter(move |&it| cib.attr(it, "uname") == Some(node));
+    let all = own.filter_map(|it| cib.path(it, &["lrm", "lrm_resources"])).flat_map(|all| cib.children(all));
+    all.filter(move |&it| cib.id(it).map(base_name) == Some(base_name(resource)))
 }
 
-fn histories(cib: &Document, state: XmlNode, service: &str) -> impl Iterator<Item = XmlNode> {
-    let all = cib.path(state, &["lrm", "lrm_resources"]).into_iter().flat_map(|all| cib.children(all));
-    all.filter(move |&it| cib.id(it).map(base_name) == Some(service))
-}
-
-/// When the service of a history has stopped, in seconds. That is `i64::MAX` while it runs.
-fn ran_until(cib: &Document, history: XmlNode) -> Option<i64> {
-    let number = |op, name| cib.attr(op, name).and_then(|it| it.parse::<i64>().ok());
-    let last = cib.children(history).max_by_key(|&op| number(op, "call-id"))?;
-    match (cib.attr(last, "operation")?, number(last, "rc-code")?) {
-        ("stop" | "migrate_to", _) => number(last, "last-rc-change"),
-        // A probe that has not found it running.
-        ("monitor", 1..) if number(last, "interval") == Some(0) => None,
-        _ => Some(i64::MAX),
-    }
+fn number(cib: &Document, op: XmlNode, name: &str) -> Option<i64> {
+    cib.attr(op, name)?.parse().ok()
 }

@@ -1,75 +1,34 @@
-//! The lists of the copies that have data. The last primary comes first.
+//! The lists of the copies that have data, as cluster properties. The last primary comes first.
 
-use super::configured::Services;
-use super::history;
 use crate::cib::nvpairs;
-use cib_core::cib::pairs;
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::CibWrite;
+use policy_core::copies::{List, Lists, PROPERTY};
 use std::collections::BTreeMap;
 
-/// The set of cluster properties that holds the lists.
-const SET: &str = "promotable-copies";
-const PROPERTY: &str = "copies-of-";
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Source {
-    Stored,
-    /// It has vanished from the configuration, and its service is still promotable.
-    Remembered,
-    /// It names the nodes that ran the service before that became promotable. The agent may have scores of its own, so
-    /// it counts only where a copy runs that has none.
-    History,
-}
-
-#[derive(Clone, Debug)]
-pub(super) struct List {
-    pub(super) names: Vec<String>,
-    pub(super) source: Source,
-}
-
-/// The lists by service, after the services have changed from `before` to `now`.
-pub(super) fn read(
-    cib: &Document,
-    mut lists: BTreeMap<String, List>,
-    before: &Services,
-    now: &Services,
-) -> BTreeMap<String, List> {
-    lists.retain(|service, _| before.promotable.contains_key(service) && now.promotable.contains_key(service));
-    for list in lists.values_mut().filter(|it| it.source == Source::Stored) {
-        list.source = Source::Remembered;
-    }
-    for service in now.promotable.keys().filter(|it| before.plain.contains(*it)) {
-        let names = Vec::from_iter(history::last_hosts(cib, service).into_iter().map(prefix));
-        lists.extend((!names.is_empty()).then(|| (service.clone(), List { names, source: Source::History })));
-    }
+/// Brings the lists up to date with a configuration that has these services. A list that has vanished from it is kept.
+/// Returns the writes after which the configuration has the same lists.
+pub(super) fn read(cib: &Document, lists: &mut Lists, definitions: &BTreeMap<String, String>) -> Vec<CibWrite> {
     let all = cib.path(cib.root(), &["configuration", "crm_config"]).into_iter();
-    for (name, value) in all.flat_map(|config| nvpairs(cib, config, "cluster_property_set")) {
-        if let Some(service) = name.strip_prefix(PROPERTY) {
-            let names = value.split_whitespace().map(str::to_owned).collect();
-            lists.insert(service.to_owned(), List { names, source: Source::Stored });
-        }
-    }
-    lists
+    let pairs = all.flat_map(|config| nvpairs(cib, config, "cluster_property_set"));
+    let stored = pairs.filter_map(|(name, value)| Some((name.strip_prefix(PROPERTY)?.to_owned(), List::parse(value))));
+    let stored = BTreeMap::from_iter(stored);
+    lists.0.extend(stored.clone());
+    lists.update(definitions);
+    let changed = Vec::from_iter(lists.0.iter().filter(|&(service, list)| stored.get(service) != Some(list)));
+    let ended = stored.keys().filter(|service| !lists.0.contains_key(*service));
+    let deletions = ended.map(|it| CibWrite::Delete { xpath: format!("//crm_config//nvpair[@name='{PROPERTY}{it}']") });
+    (!changed.is_empty()).then(|| write(changed)).into_iter().chain(deletions).collect()
 }
 
-/// Replaces the list of a service, or deletes it if there are no names.
-pub(super) fn write(service: &str, names: &[String]) -> CibWrite {
-    let name = format!("{PROPERTY}{service}");
-    if names.is_empty() {
-        return CibWrite::Delete { xpath: format!("//crm_config//nvpair[@name='{name}']") };
-    }
+/// Replaces the lists of these services.
+pub(super) fn write<'a>(lists: impl IntoIterator<Item = (impl AsRef<str>, &'a List)>) -> CibWrite {
     CibWrite::merge("crm_config", |doc, root| {
-        pairs::put(doc, root, "cluster_property_set", SET, &name, &names.join(" "));
+        lists.into_iter().for_each(|(service, list)| list.put(doc, root, service.as_ref()));
     })
 }
 
-/// The beginning of the names of a node's copies. In a list, it stands for any of them.
+/// The beginning of the names of a node's copies.
 pub(super) fn prefix(node: &str) -> String {
     node.replace(|it: char| it.is_whitespace() || it == ':', "_") + "@"
-}
-
-/// The place of a copy in a list.
-pub(super) fn position(list: &[String], name: &str) -> Option<usize> {
-    list.iter().position(|it| it == name || (it.ends_with('@') && name.starts_with(it.as_str())))
 }

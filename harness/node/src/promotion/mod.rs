@@ -3,7 +3,8 @@
 //! For such a service, a cluster property lists the copies that have data, and only those get a score. The primary's
 //! node maintains the list: it adds the running copies after each successful check of the primary, and removes a
 //! copy when that stops or its node leaves. A promotion waits until the list of the new primary is stored.
-//! Other nodes only store a list that the configuration lacks.
+//! A plain service has a list, too, with the copies that ran last. The coordinator stores what follows from a change of
+//! the configuration, such as the list that a renamed service inherits.
 //!
 //! A copy is named after the storage of its node, so a node that has lost its storage is in no list. While the copy
 //! runs, its name is in a transient attribute.
@@ -11,15 +12,16 @@
 mod configured;
 mod history;
 mod lists;
+mod plain;
 mod score;
 
 use crate::Request;
 use crate::context::Context;
 use agents::native::Fitness;
 use agents::standard::{Call, RunId};
-use configured::Services;
-use lists::{List, Source};
+use configured::Service;
 use policy_core::coordinator::controller::{CibWrite, NodeId};
+use policy_core::copies::{self, List, Lists, Source};
 use policy_core::scheduler::model::base_name;
 use score::{MAY_LACK_DATA, has_other_primary, running};
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,10 +51,9 @@ struct Instance {
     promotion: Option<(Call, bool)>,
     /// The number and the list of the last write, until it ends.
     writing: Option<(u64, Vec<String>)>,
-    /// Whether a demotion or stop has begun since the last result.
-    is_leaving: bool,
     failures: u8,
-    has_warned: bool,
+    /// The last warning, while it holds.
+    warning: Option<String>,
 }
 
 /// What the node has to do.
@@ -60,6 +61,8 @@ pub(crate) enum Output {
     Attribute(Request),
     /// Its result goes to [`Scores::handle_written`] with this number.
     Write(u64, CibWrite),
+    /// The same for a list that is not a primary's. The cluster writes it as its own change, not as a client's.
+    Record(u64, CibWrite),
     /// Store this name of the storage.
     Store(String),
     Promote(Call),
@@ -84,10 +87,14 @@ pub(crate) struct Scores {
     unprobed: BTreeSet<String>,
     /// The version of the CIB in which those had no history.
     version: (i64, i64, i64),
-    lists: BTreeMap<String, List>,
-    services: Services,
-    /// Whether those two are up to date.
+    lists: Lists,
+    /// What the coordinator has to write so that the configuration has these lists.
+    unstored: Vec<CibWrite>,
+    definitions: BTreeMap<String, String>,
+    promotable: BTreeMap<String, Service>,
+    /// Whether those four are up to date.
     has_read: bool,
+    runs: plain::Runs,
     group: Vec<NodeId>,
     last_write: u64,
 }
@@ -101,6 +108,7 @@ impl Scores {
     pub(crate) fn handle_fitness(&mut self, cx: &Context<'_>, resource: &str, fitness: Fitness) -> Vec<Output> {
         self.read(cx);
         let (before, mut outputs) = (self.copies.get(resource).map(|it| it.rank), Vec::new());
+        let is_promotable = self.promotable.contains_key(base_name(resource));
         let rank = match (fitness, before) {
             (Fitness::Score(_) | Fitness::Stopped, _) => None,
             (Fitness::Promoted, _) => Some(Rank::Primary),
@@ -116,8 +124,11 @@ impl Scores {
             }
             self.unprobed.remove(resource);
             let copy = self.copies.entry(resource.to_owned()).or_default();
-            (copy.rank, copy.is_leaving) = (rank, false);
+            copy.rank = rank;
             copy.checked = running(cx, resource).filter(|_| rank == Rank::Primary).map(|it| it.1.to_owned()).collect();
+            if !is_promotable {
+                self.runs.seen.insert(resource.to_owned());
+            }
         } else if let Some((call, _)) = self.copies.remove(resource).and_then(|it| it.promotion) {
             outputs.push(Output::Refuse(call.run, "the copy has stopped"));
         }
@@ -128,8 +139,13 @@ impl Scores {
             self.self_scored.remove(resource);
             self.score(cx, resource).map(str::to_owned)
         };
+        // A plain service has no attributes, unless it has a score of its own or has been promotable.
+        let has_attributes = [NAME, SCORE].iter().any(|it| self.published.contains_key(&format!("{it}{resource}")));
+        if !(is_promotable || has_attributes || matches!(fitness, Fitness::Score(_))) {
+            return outputs;
+        }
         if before.is_some() || rank.is_some() {
-            let name = rank.and_then(|_| self.name(resource));
+            let name = self.name(resource).filter(|_| is_promotable && rank.is_some());
             outputs.push(self.publish(cx, format!("{NAME}{resource}"), name));
             self.due.insert(resource.to_owned());
         }
@@ -140,7 +156,6 @@ impl Scores {
     /// Returns the call of an agent, unless it is a promotion that has to wait for its list.
     pub(crate) fn admit(&mut self, call: Call) -> Option<Call> {
         let Some(copy) = self.copies.get_mut(&call.resource) else { return Some(call) };
-        copy.is_leaving |= matches!(&*call.action, "demote" | "stop");
         if call.action != "promote" {
             return Some(call);
         }
@@ -156,6 +171,7 @@ impl Scores {
 
     /// A list has been stored, or not.
     pub(crate) fn handle_written(&mut self, number: u64, ok: bool) {
+        self.runs.handle_written(number, ok);
         for (resource, copy) in &mut self.copies {
             if copy.writing.take_if(|(last, _)| *last == number).is_none() {
                 continue;
@@ -202,28 +218,27 @@ impl Scores {
             (self.group, self.has_read) = (cx.group().to_vec(), false);
         }
         self.read(cx);
+        if cx.is_dc() {
+            outputs.extend(self.unstored.drain(..).map(|write| Output::Record(0, write)));
+        }
+        outputs.extend(self.record_runs(cx));
         if !self.unprobed.is_empty() && std::mem::replace(&mut self.version, cx.cib_version()) != self.version {
             self.due.extend(self.unprobed.extract_if(.., |it| history::exists(cx.cib(), &cx.config.name, it)));
         }
         for resource in std::mem::take(&mut self.due) {
-            let is_stopped = !self.copies.contains_key(&resource) && self.position(cx, &resource).is_some();
+            let is_stopped = !self.copies.contains_key(&resource) && self.position(&resource).is_some();
             self.unprobed.remove(&resource);
             if is_stopped && !history::exists(cx.cib(), &cx.config.name, &resource) {
                 self.unprobed.insert(resource.clone());
             }
-            if !self.services.promotable.contains_key(base_name(&resource))
-                && cx.is_dc()
-                && self.lists.remove(&resource).is_some()
-            {
-                outputs.push(Output::Write(0, lists::write(&resource, &[])));
-            }
             if self.self_scored.contains(&resource) {
                 continue;
             }
-            self.restore_list(&resource, &mut outputs);
+            self.confirm_list(&resource, &mut outputs);
             self.review_list(cx, &resource, &mut outputs);
             self.review_rank(cx, &resource, &mut outputs);
-            let name = self.name(&resource).filter(|_| self.copies.contains_key(&resource));
+            let is_copy = self.copies.contains_key(&resource) && self.promotable.contains_key(base_name(&resource));
+            let name = self.name(&resource).filter(|_| is_copy);
             for (prefix, value) in [(NAME, name), (SCORE, self.score(cx, &resource).map(str::to_owned))] {
                 let attribute = format!("{prefix}{resource}");
                 if self.published.get(&attribute) != value.as_ref() {
@@ -239,29 +254,28 @@ impl Scores {
         if std::mem::replace(&mut self.has_read, true) {
             return;
         }
-        let before = std::mem::replace(&mut self.services, configured::services(cx.cib(), &cx.config.name));
-        self.lists = lists::read(cx.cib(), std::mem::take(&mut self.lists), &before, &self.services);
-        for (resource, copy) in &mut self.copies {
-            // The actions of a plain service report no ranks.
-            let service = base_name(resource);
-            if before.plain.contains(service) && self.services.promotable.contains_key(service) {
-                (copy.rank, copy.checked) = Default::default();
-            }
+        let before = std::mem::replace(&mut self.promotable, configured::services(cx.cib(), &cx.config.name));
+        self.definitions = copies::definitions(cx.cib());
+        self.unstored = lists::read(cx.cib(), &mut self.lists, &self.definitions);
+        // Only the list tells whether the copy of a service that was plain or removed has data.
+        for (_, copy) in self.copies.iter_mut().filter(|(it, _)| !before.contains_key(base_name(it))) {
+            (copy.rank, copy.checked) = Default::default();
         }
         let scored = self.published.keys().filter_map(|name| name.strip_prefix(SCORE)).map(str::to_owned);
-        self.due.extend(scored.chain(self.copies.keys().cloned()).chain(self.lists.keys().cloned()));
-        for (service, List { names, .. }) in &self.lists {
+        self.due.extend(scored.chain(self.copies.keys().cloned()));
+        for (service, List { names, .. }) in self.lists.0.iter().filter(|(it, _)| self.promotable.contains_key(*it)) {
             let numbers = names.iter().filter_map(|name| name.strip_prefix(self.storage.as_deref()?));
-            self.due.extend(numbers.filter(|it| it.starts_with(':')).map(|number| format!("{service}{number}")));
+            self.due.extend(numbers.map(|number| format!("{service}{number}")));
         }
     }
 
-    /// Stores a list that the configuration lacks, unless this node is writing a newer one.
-    fn restore_list(&self, resource: &str, outputs: &mut Vec<Output>) {
-        if let Some(list) = self.list(resource).filter(|it| it.source != Source::Stored)
+    /// Makes a list count for stopped copies, too, unless this node is writing a newer one.
+    fn confirm_list(&self, resource: &str, outputs: &mut Vec<Output>) {
+        if let Some(list) = self.list(resource).filter(|it| it.source != Source::Primary)
             && self.copies.get(resource).is_none_or(|it| it.writing.is_none())
         {
-            outputs.push(Output::Write(0, lists::write(base_name(resource), &list.names)));
+            let list = List { source: Source::Primary, ..list.clone() };
+            outputs.push(Output::Record(0, lists::write([(base_name(resource), &list)])));
         }
     }
 
@@ -270,9 +284,9 @@ impl Scores {
         let (Some(me), service) = (self.name(resource), base_name(resource)) else { return };
         let is_eligible = self.score(cx, resource) != Some(MAY_LACK_DATA);
         let Some(copy) = self.copies.get_mut(resource) else { return };
-        let configured = self.services.promotable.get(service);
+        let definition = self.definitions.get(service).filter(|_| self.promotable.contains_key(service));
         let refusal = match copy.failures {
-            _ if configured.is_none() => Some("the service is no longer promotable"),
+            _ if definition.is_none() => Some("the service is no longer promotable"),
             _ if !is_eligible => Some("it has not run beside the last primary"),
             MAX_FAILURES.. => Some("the list of the copies that have data cannot be stored"),
             _ => None,
@@ -282,15 +296,13 @@ impl Scores {
         {
             outputs.push(Output::Refuse(call.run, reason));
         }
-        let Some(configured) = configured.filter(|_| copy.rank == Rank::Primary || copy.promotion.is_some()) else {
+        let Some(definition) = definition.filter(|_| copy.rank == Rank::Primary || copy.promotion.is_some()) else {
             return;
         };
-        // Without a monitor, no further check will come, so the last result stands.
-        let is_trusted = !configured.is_monitored && copy.rank == Rank::Primary && !copy.is_leaving;
         let last = copy.writing.as_ref().map(|(_, names)| names).or(self.lists.get(service).map(|it| &it.names));
         // Before the first primary, no copy lacks anything.
         let has_data = |name: &String| {
-            is_trusted || copy.checked.contains(name) || last.is_none_or(|last| lists::position(last, name).is_some())
+            copy.checked.contains(name) || last.map_or(copy.rank != Rank::Primary, |last| last.contains(name))
         };
         let others = running(cx, resource).map(|(_, name)| name.to_owned()).filter(|it| *it != me && has_data(it));
         let names = Vec::from_iter([me.clone()].into_iter().chain(others));
@@ -301,7 +313,8 @@ impl Scores {
         });
         if !is_current || matches!(copy.promotion, Some((_, false))) {
             self.last_write += 1;
-            outputs.push(Output::Write(self.last_write, lists::write(service, &names)));
+            let list = List::new(names.clone(), Source::Primary, definition);
+            outputs.push(Output::Write(self.last_write, lists::write([(service, &list)])));
             copy.writing = Some((self.last_write, names));
             copy.promotion.iter_mut().for_each(|(_, is_sent)| *is_sent = true);
         } else if copy.writing.is_none() {
@@ -311,18 +324,34 @@ impl Scores {
 
     /// Notes that a copy has become a replica, or warns that none can be promoted.
     fn review_rank(&mut self, cx: &Context<'_>, resource: &str, outputs: &mut Vec<Output>) {
-        let is_listed = self.position(cx, resource).is_some();
-        let is_ruled_out =
-            self.score(cx, resource) == Some(MAY_LACK_DATA) && self.listed(cx, resource).next().is_none();
+        let is_listed = self.position(resource).is_some();
+        let warning = self.warning(cx, resource);
         let Some(copy) = self.copies.get_mut(resource) else { return };
         if copy.rank == Rank::Started && is_listed && has_other_primary(cx, resource) {
             copy.rank = Rank::Replica;
         }
-        if !std::mem::replace(&mut copy.has_warned, is_ruled_out) && is_ruled_out {
-            let node = &cx.config.name;
-            let text = format!("{resource} is not promoted on {node}: it has not run beside the last primary");
-            outputs.push(Output::Warn(text));
+        if std::mem::replace(&mut copy.warning, warning.clone()) != warning {
+            outputs.extend(warning.map(Output::Warn));
         }
+    }
+
+    /// Why a copy is ruled out, if that will not end by itself.
+    fn warning(&self, cx: &Context<'_>, resource: &str) -> Option<String> {
+        let (node, service) = (&cx.config.name, base_name(resource));
+        let configured = self.promotable.get(service).filter(|_| self.score(cx, resource) == Some(MAY_LACK_DATA))?;
+        let reason = if self.listed(cx, resource).next().is_none() {
+            format!(
+                "it may lack data. Start a copy that the property {}{service} lists, or give the node with the best \
+                 data the permanent attribute {SCORE}{service}=10 until its promotion. If the service is new, call \
+                 `forget`",
+                copies::PROPERTY
+            )
+        } else if configured.is_monitored {
+            return None;
+        } else {
+            "nothing shows that it runs beside a live primary; give the promoted role a monitor".to_owned()
+        };
+        Some(format!("{resource} is not promoted on {node}: {reason}"))
     }
 
     fn publish(&mut self, cx: &Context<'_>, name: String, value: Option<String>) -> Output {

@@ -1,9 +1,9 @@
 //! The default score of a copy, from its rank, its list and the attributes of the other nodes.
 
 use super::configured::Preference;
-use super::lists::{self, List, Source};
 use super::{NAME, Rank, SCORE, Scores};
 use crate::context::Context;
+use policy_core::copies::{List, Source};
 use policy_core::scheduler::model::base_name;
 
 /// No plain preference outweighs it, and the primary wins a tie.
@@ -26,7 +26,7 @@ impl Scores {
     /// The default score. A listed copy has one before its start, too, so that it is started where its data is.
     pub(super) fn score(&self, cx: &Context<'_>, resource: &str) -> Option<&'static str> {
         let (me, rank) = (&*cx.config.name, self.copies.get(resource).map(|it| it.rank));
-        let service = self.services.promotable.get(base_name(resource))?;
+        let service = self.promotable.get(base_name(resource))?;
         if service.has_permanent_score || self.self_scored.contains(resource) {
             return None;
         }
@@ -46,7 +46,7 @@ impl Scores {
                 && !has_other(cx, resource, &[PRIMARY, MOVABLE_PRIMARY, REPLICA])
         };
         let stage = usize::from(self.unprobed.contains(resource));
-        match (rank, self.position(cx, resource)) {
+        match (rank, self.position(resource)) {
             (Some(Rank::Primary), _) if is_movable() => Some(MOVABLE_PRIMARY),
             (Some(Rank::Primary), _) => Some(PRIMARY),
             (Some(Rank::Replica), Some(_)) => Some(REPLICA),
@@ -65,22 +65,24 @@ impl Scores {
         Some(format!("{}{}", self.storage.as_ref()?, resource.strip_prefix(base_name(resource))?))
     }
 
-    /// The list that counts for the copy on this node.
+    /// The list that counts for the copy on this node. The agent may have scores of its own by now, so a list that no
+    /// primary has written counts only where a copy runs that has none.
     pub(super) fn list(&self, resource: &str) -> Option<&List> {
-        let list = self.lists.get(base_name(resource));
-        list.filter(|it| it.source != Source::History || self.copies.contains_key(resource))
+        let service = base_name(resource);
+        let list = self.lists.get(service).filter(|_| self.promotable.contains_key(service));
+        list.filter(|it| it.source == Source::Primary || self.copies.contains_key(resource))
     }
 
     /// The place of that copy in its list.
-    pub(super) fn position(&self, cx: &Context<'_>, resource: &str) -> Option<usize> {
-        let name = self.name(resource).unwrap_or_else(|| lists::prefix(&cx.config.name));
-        lists::position(&self.list(resource)?.names, &name)
+    pub(super) fn position(&self, resource: &str) -> Option<usize> {
+        let name = self.name(resource)?;
+        self.list(resource)?.names.iter().position(|it| *it == name)
     }
 
     /// The nodes on which a listed copy runs.
     pub(super) fn listed<'a>(&self, cx: &Context<'a>, resource: &str) -> impl Iterator<Item = &'a str> {
         let list = self.list(resource).map_or(&[][..], |it| &it.names[..]);
-        running(cx, resource).filter(|(_, name)| lists::position(list, name).is_some()).map(|(node, _)| node)
+        running(cx, resource).filter(|(_, name)| list.iter().any(|it| it == name)).map(|(node, _)| node)
     }
 }
 

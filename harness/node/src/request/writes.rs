@@ -27,6 +27,8 @@ pub(crate) enum Writer {
     Client(u64),
     /// The list of the promotable copies that have data. It must be as durable as a client's change.
     Copies(u64),
+    /// A list that no promotion waits for. It decides no merge, so it cannot displace a client's change.
+    Record(u64),
     /// Answered by [`Output::Reply`](crate::Output::Reply).
     Tool {
         number: u64,
@@ -213,7 +215,7 @@ impl Requests {
         match writer {
             Writer::Controller(call) => self.outbox.push(Output::ControllerWritten { call, ok }),
             Writer::Attributes(call) => self.outbox.push(Output::AttributesWritten { call, ok }),
-            Writer::Copies(number) => self.outbox.push(Output::CopiesWritten { number, ok }),
+            Writer::Copies(number) | Writer::Record(number) => self.outbox.push(Output::CopiesWritten { number, ok }),
             // Without a change in between, another attempt would end as this one did.
             Writer::Restoration(changes) if changes != cx.cib_changes => self.restore_status(cx),
             Writer::Restoration(_) | Writer::Nobody | Writer::Client(0) => {}

@@ -66,6 +66,7 @@ impl Services {
                 }
             }
             Output::Write(number, write) => self.write_cib(now, Writer::Copies(number), &[write]),
+            Output::Record(number, write) => self.write_cib(now, Writer::Record(number), &[write]),
             Output::Store(name) => self.store_file(STORAGE_NAME_FILE, &name),
             Output::Promote(call) => self.spawn(call),
             Output::Refuse(run, reason) => self.take_exit(now, run, Exit::reason(1, reason)),

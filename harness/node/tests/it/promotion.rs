@@ -108,7 +108,7 @@ fn a_preference_moves_the_primary_and_a_removal_leaves_no_score() {
     assert_eq!(primaries(&cluster), [replica]);
     change(&mut cluster, |it| it.remove("dbs").remove("db"));
     let cib = cluster.node(0).cib().write();
-    assert!(["master-", "copy-db", "copies-of-"].iter().all(|it| !cib.contains(it)), "{cib}");
+    assert!(["master-", "copy-db"].iter().all(|it| !cib.contains(it)), "{cib}");
 }
 
 /// A primary on n1. The other nodes are in standby.
@@ -243,13 +243,12 @@ fn a_service_that_becomes_promotable_is_promoted_where_it_ran() {
 }
 
 #[test]
-fn a_list_ends_when_its_service_becomes_plain() {
-    let (mut cluster, primary, _) = with_two_copies(1);
-    change(&mut cluster, |it| it.remove("dbs").prefers("db", "n0", 1000));
-    assert!(!cluster.node(0).cib().write().contains("copies-of-"));
+fn a_service_that_was_plain_in_between_is_promoted_on_the_replica_that_ran_it() {
+    let (mut cluster, primary, replica) = with_two_copies(1);
+    change(&mut cluster, move |it| it.remove("dbs").prefers("db", format!("n{replica}"), 1000));
     change(&mut cluster, |it| it.disable("db"));
-    change(&mut cluster, |it| it.clear("db", "n0").enable("db").promotable("dbs", "db"));
-    assert_eq!(promotions(&cluster), [primary, 0]);
+    change(&mut cluster, move |it| it.clear("db", format!("n{replica}")).enable("db").promotable("dbs", "db"));
+    assert_eq!(promotions(&cluster), [primary, replica]);
 }
 
 #[test]
@@ -310,24 +309,171 @@ fn a_listed_copy_takes_the_only_place_despite_infinite_stickiness() {
     assert_eq!(primaries_after_standby("INFINITY"), [1], "the empty copy keeps its place");
 }
 
-#[test]
-fn a_later_replica_replaces_a_primary_that_has_no_monitor() {
+/// A primary on n1 that has no monitor.
+fn with_unmonitored_primary() -> Cluster {
     let mut cluster = Cluster::new(1);
     change(&mut cluster, |it| it.remove("job").standby("n0").standby("n2"));
     configure(&mut cluster, "primitive db ocf:demo:Database\nclone dbs db meta promotable=true");
+    cluster
+}
+
+#[test]
+fn a_copy_that_starts_beside_a_dead_primary_without_a_monitor_is_not_promoted() {
+    let mut cluster = with_unmonitored_primary();
+    cluster.world.lock().unwrap().databases.remove(&1);
     change(&mut cluster, |it| it.online("n0"));
+    cluster.crash(1);
+    cluster.pass(30_000);
+    assert_eq!((cluster.node(0).running("db").len(), promotions(&cluster)), (2, vec![1, 1]));
+}
+
+#[test]
+fn a_later_replica_asks_for_a_monitor_of_the_primary_and_can_then_replace_it() {
+    let mut cluster = with_unmonitored_primary();
+    change(&mut cluster, |it| it.online("n0"));
+    assert!(cluster.has_logged("give the promoted role a monitor"));
+    change(&mut cluster, |it| it.monitor_promoted("db", Duration::from_secs(1)));
     switch_off(&mut cluster, 1);
     cluster.pass(20_000);
     assert_eq!(promotions(&cluster), [1, 0]);
 }
 
-/// A known defect: its monitor goes on with the parameters of a plain service, and no other copy starts.
 #[test]
-#[should_panic = "no action has reported the copy"]
 fn the_only_copy_of_a_service_that_becomes_promotable_is_promoted() {
     let mut cluster = Cluster::new(1);
     change(&mut cluster, |it| it.service("db", "ocf:demo:Database").prefers("db", "n2", 10));
     change(&mut cluster, |it| it.promotable("dbs", "db").copies("dbs", 1));
-    cluster.pass(20_000);
-    assert_eq!(primaries(&cluster), [2], "no action has reported the copy");
+    assert_eq!(primaries(&cluster), [2]);
+}
+
+fn declare(cluster: policy_core::Cluster, name: &str) -> policy_core::Cluster {
+    cluster.service(name, "ocf:demo:Database").promotable("dbs", name)
+}
+
+fn remove(cluster: policy_core::Cluster, name: &str) -> policy_core::Cluster {
+    cluster.remove("dbs").remove(name)
+}
+
+fn cut_power(cluster: &mut Cluster) {
+    (0..NODES).for_each(|at| cluster.crash(at));
+    cluster.pass(30_000);
+}
+
+/// Only n1 has the data, and is in standby. An empty copy runs on n0.
+fn with_an_empty_copy() -> Cluster {
+    let mut cluster = with_one_copy();
+    change(&mut cluster, |it| it.standby("n1"));
+    change(&mut cluster, |it| it.online("n0"));
+    cluster
+}
+
+/// Asserts that the empty copy on n0 waits, and that n1 is promoted when it ends its standby.
+#[track_caller]
+fn assert_waits_for_n1(cluster: &mut Cluster, service: &str) {
+    assert_eq!((cluster.node(0).running(service).len(), primaries(cluster)), (1, vec![]), "n0 does not wait");
+    assert!(cluster.has_logged(&format!("{service} is not promoted on n0")));
+    change(cluster, |it| it.online("n1"));
+    assert_eq!(primaries(cluster), [1]);
+    assert!(!promotions(cluster).contains(&0));
+}
+
+#[test]
+fn a_service_that_is_declared_again_waits_for_its_data() {
+    let mut cluster = with_an_empty_copy();
+    change(&mut cluster, |it| remove(it, "db"));
+    cut_power(&mut cluster);
+    change(&mut cluster, |it| declare(it, "db").param("db", "port", 1));
+    assert_waits_for_n1(&mut cluster, "db");
+}
+
+#[test]
+fn a_plain_run_on_an_empty_node_does_not_replace_the_data_of_a_primary() {
+    let mut cluster = with_an_empty_copy();
+    change(&mut cluster, |it| it.remove("dbs"));
+    change(&mut cluster, |it| it.remove("db"));
+    change(&mut cluster, |it| declare(it, "db"));
+    assert_eq!((cluster.node(0).running("db").len(), promotions(&cluster)), (1, vec![1]));
+}
+
+#[test]
+fn a_renamed_service_waits_for_its_data_also_with_later_parameters() {
+    for is_one_change in [true, false] {
+        let mut cluster = with_an_empty_copy();
+        change(&mut cluster, move |it| if is_one_change { declare(remove(it, "db"), "pg") } else { remove(it, "db") });
+        change(&mut cluster, |it| declare(it, "pg"));
+        change(&mut cluster, |it| it.param("pg", "port", 1));
+        assert_waits_for_n1(&mut cluster, "pg");
+    }
+}
+
+#[test]
+fn a_service_that_gets_its_old_name_back_does_not_trust_the_old_list() {
+    let mut cluster = with_one_copy();
+    change(&mut cluster, |it| declare(remove(it, "db"), "pg").online("n0"));
+    cluster.pass(15_000);
+    change(&mut cluster, |it| it.standby("n1"));
+    assert_eq!(primaries(&cluster), [0]);
+    change(&mut cluster, |it| it.standby("n0"));
+    change(&mut cluster, |it| declare(remove(it, "pg"), "db").online("n1"));
+    assert_eq!((cluster.node(0).running("db").len(), primaries(&cluster)), (1, vec![]));
+}
+
+#[test]
+fn a_service_that_becomes_promotable_without_a_history_waits_for_its_last_host() {
+    let mut cluster = Cluster::new(1);
+    change(&mut cluster, |it| it.remove("job").standby("n2").service("db", "ocf:demo:Database").prefers("db", "n0", 9));
+    change(&mut cluster, |it| it.prefers("db", "n1", 10));
+    change(&mut cluster, |it| it.disable("db").standby("n1"));
+    cut_power(&mut cluster);
+    change(&mut cluster, |it| it.promotable("dbs", "db").enable("db"));
+    assert_waits_for_n1(&mut cluster, "db");
+}
+
+#[test]
+fn all_copies_of_a_plain_clone_have_data_until_they_stop() {
+    for (stopped, promoted) in [("n0", vec![1]), ("n1", vec![])] {
+        let mut cluster = Cluster::new(1);
+        change(&mut cluster, |it| {
+            it.remove("job")
+                .service("db", "ocf:demo:Database")
+                .cloned("dbs", "db")
+                .monitor("db", Duration::from_secs(1))
+        });
+        change(&mut cluster, move |it| it.standby(stopped));
+        change(&mut cluster, |it| it.disable("dbs"));
+        change(&mut cluster, |it| it.promotable("dbs", "db").enable("dbs").standby("n0").online("n1").standby("n2"));
+        assert_eq!(promotions(&cluster), promoted);
+    }
+}
+
+#[test]
+fn any_copy_is_promoted_after_the_old_or_the_new_name_is_forgotten() {
+    for (before, after) in [("db", "other"), ("other", "pg")] {
+        let mut cluster = with_an_empty_copy();
+        change(&mut cluster, move |it| remove(it, "db").forget(before));
+        assert_eq!(cluster.node(0).cib().write().contains("copies-of-db"), before != "db");
+        change(&mut cluster, |it| declare(it, "pg"));
+        change(&mut cluster, move |it| it.forget(after));
+        assert_eq!(primaries(&cluster), [0]);
+    }
+}
+
+#[test]
+fn a_new_service_is_promoted_beside_the_list_of_a_removed_one() {
+    let mut cluster = with_an_empty_copy();
+    change(&mut cluster, |it| remove(it, "db"));
+    change(&mut cluster, |it| it.service("pg", "ocf:demo:Database").param("pg", "port", 1).disable("pg"));
+    change(&mut cluster, |it| it.promotable("dbs", "pg").enable("pg"));
+    assert_eq!(primaries(&cluster), [0]);
+}
+
+/// The calls and the results of all actions are those of the test above, in which the service is new.
+#[test]
+#[should_panic = "n0 does not wait"]
+fn known_defect_a_service_with_a_new_name_and_new_parameters_waits_for_its_data() {
+    let mut cluster = with_an_empty_copy();
+    change(&mut cluster, |it| remove(it, "db"));
+    change(&mut cluster, |it| it.service("pg", "ocf:demo:Database").param("pg", "port", 1).disable("pg"));
+    change(&mut cluster, |it| it.promotable("dbs", "pg").enable("pg"));
+    assert_waits_for_n1(&mut cluster, "pg");
 }
