@@ -108,6 +108,9 @@ fn a_node_that_has_given_up_its_watchdog_boots_unbound() {
     let sent = node.declare(Declaration::Unlimited(Some(SHORT)));
     node.tell_peer(&sent);
     assert!(!node.declarations.is_bound() && Declarations::new(1, node.disk.clone()).is_bound());
+    let sent = node.declare(Declaration::NoWatchdog);
+    assert!(Declarations::new(1, node.disk.clone()).is_bound(), "a confirmation could bring back its time");
+    node.tell_peer(&sent);
     node.declare(Declaration::NoWatchdog);
     assert!(!Declarations::new(1, node.disk).is_bound());
 }

@@ -360,6 +360,10 @@ impl World {
             Action::Maintenance => self.with(HOLDER, |node| node.is_leaving ^= true),
             Action::Confirm(by) => self.confirm(by),
         }
+        let holder = &self.nodes[HOLDER];
+        if self.vote == Some(HOLDER) && holder.forming.or(holder.ring).is_some_and(|it| it.members == 1 << HOLDER) {
+            Arc::make_mut(&mut self.nodes[1]).had_rival = true;
+        }
         while let Some((at, part)) = { self.busy(false).next() } {
             self.advance(at, part);
         }

@@ -22,6 +22,8 @@ pub(super) enum Packet {
 pub(super) enum News {
     Ring(Ring),
     Delivery(usize, Packet),
+    /// Whether the arbiter has voted for no ring without this node since it last said so.
+    KeptVote(bool),
     /// An administrator has confirmed that the holder is off.
     Confirmation,
 }
@@ -42,6 +44,8 @@ pub(super) struct Node {
     pub(super) outbox: VecDeque<Packet>,
     /// Changes of the arbiter's vote that it has not noticed yet.
     pub(super) unnoticed: VecDeque<Packet>,
+    /// The arbiter has voted for a ring without it, and has not told it that yet.
+    pub(super) had_rival: bool,
     has_subscribed: bool,
     gets_requests: bool,
 
@@ -50,6 +54,7 @@ pub(super) struct Node {
     group: Set,
     pub(super) has_quorum: bool,
     pub(super) epoch: u8,
+    has_kept_vote: bool,
     has_requested: bool,
     pub(super) is_leaving: bool,
 
@@ -79,12 +84,14 @@ impl Node {
             last_quorum: 0,
             outbox: VecDeque::new(),
             unnoticed: VecDeque::new(),
+            had_rival: false,
             has_subscribed: false,
             gets_requests: false,
             inbox: VecDeque::new(),
             group: 0,
             has_quorum: false,
             epoch: 0,
+            has_kept_vote: false,
             has_requested: false,
             is_leaving: false,
             writes: VecDeque::new(),
@@ -125,6 +132,9 @@ impl Node {
             Packet::Request(_) => self.gets_requests && from == HOLDER,
             Packet::Declarations(_) => true,
             Packet::Quorum(has_quorum, epoch) => {
+                if has_quorum && self.setup.quorum.has_device() && self.id != HOLDER {
+                    self.inbox.push_back(News::KeptVote(!std::mem::take(&mut self.had_rival)));
+                }
                 self.renewal.handle_quorum(has_quorum);
                 self.renewal.handle_change(false);
                 self.last_quorum = if has_quorum { epoch } else { self.last_quorum };
@@ -150,6 +160,10 @@ impl Node {
     pub(super) fn read(&mut self) {
         match self.inbox.pop_front() {
             Some(News::Ring(ring)) => self.regroup(ring),
+            Some(News::KeptVote(has_kept)) => {
+                self.has_kept_vote = has_kept;
+                self.restart_waits_if_tied();
+            }
             Some(News::Confirmation) => _ = self.declarations.handle_confirmation(HOLDER as u32),
             Some(News::Delivery(from, packet)) => self.handle(from, packet),
             None => {}
@@ -157,15 +171,14 @@ impl Node {
     }
 
     fn regroup(&mut self, ring: Ring) {
+        self.has_kept_vote = false;
         let left = self.group & !ring.stayed;
         if left != 0 {
             self.group &= ring.stayed;
             ids(left).for_each(|node| self.waits.stop_awaiting(node as u32));
-            self.restart_waits_if_tied();
         }
         if self.group != ring.members {
             self.group = ring.members;
-            self.restart_waits_if_tied();
             self.waits.handle_join(ids_of(self.group & !(1 << self.id)));
             self.declarations.handle_join(ring.epoch.into());
         }
@@ -184,7 +197,7 @@ impl Node {
                 self.declarations.handle_message(from as u32, &message);
             }
             Packet::Quorum(has_quorum, epoch) => {
-                self.epoch = epoch;
+                (self.epoch, self.has_requested) = (epoch, false);
                 self.restart_waits_if_tied();
                 if std::mem::replace(&mut self.has_quorum, has_quorum) != has_quorum {
                     self.waits.restart();
@@ -198,7 +211,7 @@ impl Node {
     }
 
     fn restart_waits_if_tied(&mut self) {
-        if !self.is_in_every_quorum() && self.setup.mutation != Some(Mutation::NoRestartIfTied) {
+        if !self.has_kept_vote && !self.is_in_every_quorum() && self.setup.mutation != Some(Mutation::NoRestartIfTied) {
             self.waits.restart();
         }
     }

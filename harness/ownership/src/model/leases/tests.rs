@@ -113,8 +113,6 @@ fn the_faults_of_the_last_release_are_found() {
 fn each_rule_of_leases_is_needed() {
     use Mutation::Without;
     let rebooted = [&SHORTENED[..], &[Reboot(0), Configure(LONG_TOKEN)], &ALONE].concat();
-    // The holder shortens its lease, and tells only a node that then joins the majority.
-    let five = [Configure(LONG_TOKEN), Form(0b11111), Form(0b01110), Action::Tick, Action::Tick, Configure(QUICK)];
     assert_found([
         (Without(Rule::RenewInDecidedRing), Majority(3), &[THREE, Slow(0, Outbox)], [2, 0, 0]),
         (Without(Rule::RepeatWithDevice), Arbiter, &[&[Form(0b11)][..], &ALONE].concat(), [2, 0, 0]),
@@ -123,7 +121,7 @@ fn each_rule_of_leases_is_needed() {
         (Without(Rule::StayArmed), Majority(3), &[THREE], [1, 0, 0]),
         (Without(Rule::ReachEveryQuorum), Majority(3), &[THREE], [1, 1, 0]),
         (Without(Rule::StoreBeforeAcknowledging), Arbiter, &[Form(0b11), Vote(Some(1)), Slow(1, Disk)], [1, 2, 0]),
-        (Without(Rule::RestartAtJoin), Majority(5), &five, [2, 0, 0]),
+        (Without(Rule::RestartAtJoin), Majority(3), &[THREE], [2, 0, 0]),
         (Without(Rule::HearAllMembers), Majority(3), &[THREE, Form(0b101), Slow(2, Outbox)], [1, 1, 0]),
         (Without(Rule::RenewAfterWait), Majority(3), &[THREE, Slow(1, Inbox)], [2, 0, 0]),
         (Mutation::NoRestartIfTied, Arbiter, &[Form(0b11)], [4, 0, 0]),
