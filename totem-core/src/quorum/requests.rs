@@ -28,13 +28,19 @@ impl VoteQuorum {
         Ok(())
     }
 
+    /// Refuses [`Self::set_votes`] from now on, for a program that relies on the configured votes.
+    #[doc(hidden)]
+    pub fn fix_votes(&mut self) {
+        self.has_fixed_votes = true;
+    }
+
     /// Asks all members to count `votes` for a node; 0 names this one.
     ///
     /// # Errors
     /// [`CsError::NameNotFound`] for an unknown node, [`CsError::InvalidParam`] if it would end quorum or halve it.
-    /// [`CsError::NotSupported`] if a [`Quorum`](super::Quorum) decides.
+    /// [`CsError::NotSupported`] if a [`Quorum`](super::Quorum) decides, or the member is that of a whole node.
     pub fn set_votes(&mut self, node: NodeId, votes: u32) -> Result<(), CsError> {
-        if self.electors.is_some() {
+        if self.electors.is_some() || self.has_fixed_votes {
             return Err(CsError::NotSupported);
         }
         let node = if node.0 == 0 { self.me } else { node };

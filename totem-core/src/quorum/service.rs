@@ -29,6 +29,7 @@ pub struct VoteQuorum {
     pub(super) ring: RingId,
     pub(super) history: History,
     pub(super) agreement: Option<super::agreement::Agreement>,
+    pub(super) has_fixed_votes: bool,
     /// If present, it decides instead of Corosync's rules.
     pub(super) electors: Option<Electors>,
     pub(super) barrier: u32,
@@ -66,6 +67,7 @@ impl VoteQuorum {
             ring: RingId::default(),
             history: History::default(),
             agreement: None,
+            has_fixed_votes: false,
             electors,
             barrier: options.expected_votes,
             tracked,

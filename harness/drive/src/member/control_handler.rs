@@ -269,7 +269,8 @@ impl Desk {
     /// Keeps tools from changing what gives quorum. A node's services judge that by the configuration alone.
     #[cfg(feature = "node")]
     pub(crate) fn fix_votes(&mut self) {
-        let keys = ["quorum.two_node", "quorum.expected_votes", "quorum.votes", "quorum.device.votes"];
+        let keys =
+            ["quorum.two_node", "quorum.expected_votes", "quorum.votes", "quorum.device.votes", "quorum.device.model"];
         keys.iter().for_each(|key| self.map.make_read_only(key));
     }
 

@@ -72,7 +72,8 @@ impl Absences {
         for &node in cx.members().iter().filter(|&&node| node != cx.config.id) {
             together_since.entry(node).or_insert(sequence);
         }
-        self.misled.iter().copied().find(|node| !cx.members().contains(node))
+        // With two nodes there is no third one whose absence it could prove.
+        self.misled.iter().copied().find(|node| !cx.members().contains(node) && cx.names().len() > 2)
     }
 
     /// This node is no in-sync replica any more. It knew that these nodes were down.
@@ -84,9 +85,11 @@ impl Absences {
         self.witnesses.iter_mut().filter(|(id, _)| left.contains(id)).for_each(|(_, it)| it.together_since = None);
     }
 
-    /// A member has introduced itself.
+    /// A member has introduced itself. The members have got it, if that is this node.
     pub(crate) fn handle_report(&mut self, cx: &Context<'_>, from: NodeId, incarnation: u32, quorums: &Quorums) {
-        self.misled.remove(&from);
+        if from == cx.config.id {
+            return self.misled.retain(|node| !cx.group().contains(node));
+        }
         let known = self.witnesses.get(&from);
         let known = known.filter(|it| [incarnation, quorums.earlier_incarnation].contains(&it.incarnation));
         let known_since = known.map(|it| it.known_since).or(cx.membership.sequence()).unwrap_or(u64::MAX);

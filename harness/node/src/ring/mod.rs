@@ -162,7 +162,9 @@ impl fmt::Debug for RingMember {
 }
 
 impl RingMember {
-    pub(crate) fn new(member: Member, sequence: u64, observed: bool) -> Self {
+    pub(crate) fn new(mut member: Member, sequence: u64, observed: bool) -> Self {
+        // The services judge by the configured votes which nodes can have quorum without this one.
+        member.with_votes(VoteQuorum::fix_votes);
         let (unsent, outputs) = (VecDeque::new(), VecDeque::new());
         RingMember {
             member,

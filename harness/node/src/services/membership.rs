@@ -89,7 +89,7 @@ impl Services {
 
     fn note_quorum(&mut self, now: Duration) {
         if let Some(absent) = self.ownership.absences.handle_quorum(&context!(self, now))
-            && self.ending.replace(STAY_DOWN).is_none()
+            && self.ending.replace(if self.machines.is_idle() { 0 } else { STAY_DOWN }).is_none()
         {
             let absent = self.name_of(absent);
             self.call_attention(format!(

@@ -206,6 +206,8 @@ pub struct Declarations {
     /// This node, and those that have stored that declaration.
     holders: BTreeSet<u32>,
     is_bound: bool,
+    /// An earlier process of this boot has left resources under an unlimited lease.
+    was_freed: bool,
     outputs: VecDeque<Output>,
     pub(crate) rules: Rules,
 }
@@ -221,9 +223,22 @@ impl Declarations {
         }
         // A declaration is sent before it is stored, so the limit may be all that a crash has left of it.
         let is_bound = known.limit.is_some() || own.is_some_and(|(_, it)| it.is_in_use());
-        let (votes, sequence, declared, holders, outputs, rules) = Default::default();
+        let (votes, sequence, declared, holders, was_freed, outputs, rules) = Default::default();
         let (stored, durable_limit) = (known.clone(), known.limit.map(|(_, time)| time));
-        Declarations { me, votes, sequence, known, stored, durable_limit, declared, holders, is_bound, outputs, rules }
+        Declarations {
+            me,
+            votes,
+            sequence,
+            known,
+            stored,
+            durable_limit,
+            declared,
+            holders,
+            is_bound,
+            was_freed,
+            outputs,
+            rules,
+        }
     }
 
     /// The next output; drain until `None` after every input.
@@ -258,6 +273,7 @@ impl Declarations {
 
     /// Takes over from an earlier process. Resources that it has left prove that its record is of this boot.
     pub fn inherit(&mut self, was_bound: bool, has_left_resources: bool) {
+        self.was_freed = has_left_resources && !was_bound;
         self.is_bound = was_bound || (self.is_bound && !has_left_resources);
     }
 
@@ -402,7 +418,7 @@ impl Declarations {
         };
         // A boot that knew of a lease has begun bound, and an unlimited one may have freed it since.
         let is_news = declaration.is_in_use() && !known.is_some_and(|(_, known)| known.is_in_use());
-        self.is_bound |= is_news || matches!(declaration, Declaration::Limited(_));
+        self.is_bound |= (is_news && !self.was_freed) || matches!(declaration, Declaration::Limited(_));
         declaration.time().into_iter().for_each(|time| _ = self.lower_limit(time));
     }
 
