@@ -292,7 +292,7 @@ impl Simulation {
             self.check.copies.forget_ring(node.ring());
         }
         let ring = self.hosts[at].node.take().map(|node| node.member().status().ring.ring);
-        ring.into_iter().for_each(|ring| self.check.order.ends_in(at, ring));
+        self.hosts[at].waiting.unheard_rings().chain(ring).for_each(|ring| self.check.order.ends_in(at, ring));
         self.alarms.set(at, None);
         self.hosts[at].waiting = Waiting::default();
         self.note_state(at, crate::report::Lasting::Up, false);

@@ -14,6 +14,7 @@ use rand::{Rng, RngExt};
 use std::collections::VecDeque;
 use std::time::Duration;
 use totem_core::member;
+use totem_core::wire::RingId;
 
 /// The error message for a full disk.
 const FULL: &str = "No space left on device";
@@ -107,6 +108,14 @@ impl Waiting {
     /// An agent's run has ended.
     pub(crate) fn ends(&mut self, now: Duration, run: RunId, exit: Exit) {
         self.inputs.add(now, Input::Exit(run, exit));
+    }
+
+    /// The rings of which the services have not heard yet.
+    pub(crate) fn unheard_rings(&self) -> impl Iterator<Item = RingId> {
+        self.from_ring.0.iter().filter_map(|(_, waiting)| match waiting {
+            FromRing::Output(member::Output::Configuration(change)) => Some(change.ring),
+            _ => None,
+        })
     }
 
     /// When the first of them is due.
