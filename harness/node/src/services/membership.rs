@@ -89,8 +89,10 @@ impl Services {
 
     fn note_quorum(&mut self, now: Duration) {
         if let Some(absent) = self.ownership.absences.handle_quorum(&context!(self, now))
-            && self.ending.replace(if self.machines.is_idle() { 0 } else { STAY_DOWN }).is_none()
+            && self.ending.is_none()
         {
+            // Only a clean end stops the watchdog.
+            self.ending = Some(if self.machines.is_idle() { 0 } else { STAY_DOWN });
             let absent = self.name_of(absent);
             self.call_attention(format!(
                 "this node ends, because it cannot store that it has quorum without {absent}, which would later rely on \
