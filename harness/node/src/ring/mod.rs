@@ -24,7 +24,7 @@ use waiting::Waiting;
 /// The process group that all nodes of a cluster are in.
 const GROUP: &str = "metronome";
 
-/// The run-time key with the length of this machine's last pause, in milliseconds, by the clock of a peer.
+/// The run-time key with the least length of this machine's last pause, in milliseconds, by the clock of a peer.
 pub(crate) const PAUSE_KEY: &str = "runtime.totem.last_pause";
 
 /// An outgoing message from the services to their process group.

@@ -198,9 +198,7 @@ impl Services {
                 let sent = leases::request_in(&payload).map_or(Duration::ZERO, |request| request.sent);
                 self.with_watchdog(now, |it, cx| it.handle_request(cx, from.0, sent));
             }
-            Ring::Key(key, Value::U64(ms)) if key == PAUSE_KEY => {
-                self.with_watchdog(now, |it, cx| it.handle_pause(cx, Duration::from_millis(ms)));
-            }
+            Ring::Key(key, _) if key == PAUSE_KEY => self.with_watchdog(now, Watchdog::handle_pause),
             Ring::PersistRingSequence(sequence) => {
                 self.ownership.absences.note_stored_sequence(sequence);
                 self.outputs.extend(storage::ring_steps(sequence).map(Output::Persist).map(EventOr::Output));

@@ -63,7 +63,7 @@ impl Services {
             }
             Output::EndWait { operation, is_reset } => self.fencer.end_lease_wait(now, &operation, is_reset),
             Output::RestartCountdowns => self.fencer.restart_watchdog_waits(),
-            Output::Reset => self.reset_machine("it was paused for longer than the lease of its watchdog"),
+            Output::Reset => self.reset_machine("it was paused, and the others have gone on without it"),
             Output::Shutdown => self.controller.shutdown(now),
             Output::BeginForcedStop => self.begin_forced_stop(now),
             Output::ForgetForcedStop => self.forced_stop = Default::default(),

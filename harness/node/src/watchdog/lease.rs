@@ -22,7 +22,7 @@ pub(super) struct Lease {
     pub(super) is_lost: bool,
     /// In the last membership change, a member has gone without saying so.
     pub(super) lost_member: bool,
-    /// When this machine noticed that it had been paused for longer than its lease.
+    /// When this machine noticed that it had been paused, if it has renewed nothing since.
     resumed: Option<Duration>,
 }
 
@@ -113,10 +113,10 @@ impl Watchdog {
         }
     }
 
-    /// The clocks of this machine have stood still for so long by a peer's, and its watchdog may have, too. That is
-    /// only a hint, so a renewal in the present ring refutes it.
-    pub(crate) fn handle_pause(&mut self, cx: &Context<'_>, length: Duration) {
-        if self.declarations.is_bound() && self.lease_end(cx).is_some_and(|end| cx.now + length >= end) {
+    /// The clocks of this machine have stood still by a peer's, and its watchdog may have, too. The length is unknown,
+    /// because the oldest ping arrives first. It is only a hint, so a renewal in the present ring refutes it.
+    pub(crate) fn handle_pause(&mut self, cx: &Context<'_>) {
+        if self.declarations.is_bound() && self.lease.is_acknowledged() {
             (self.lease.resumed, self.lease.next_request) = (Some(cx.now), Some(cx.now));
         }
     }

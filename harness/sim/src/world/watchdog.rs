@@ -99,6 +99,12 @@ impl Simulation {
             && self.index(machine).is_some_and(|at| self.now < self.hosts[at].processes.excused_until)
     }
 
+    /// Whether a machine has lost the watchdog with which it began, or has a slower one.
+    pub(crate) fn has_slower_watchdog(&self, machine: &str) -> bool {
+        let first = self.builder.script.supervision.timeout(machine).zip(self.index(machine));
+        first.is_some_and(|(first, at)| self.hosts[at].config.watchdog.is_none_or(|timeout| timeout > first))
+    }
+
     pub(crate) fn watchdog_due(&mut self, at: NodeIx) {
         if self.hosts[at].processes.reset_at.is_some_and(|deadline| deadline <= self.now) {
             self.fence_itself(at, "resets itself: its watchdog was not fed");

@@ -3,7 +3,8 @@
 //! It is enough that it has been off since it was last in service. A watchdog does not reset a machine that waits for
 //! its first quorum, nor one whose cluster was shut down with nothing active on it. Nor does it reset one that keeps
 //! its quorum because of an old node list, which an assumption in `docs/guarantees.md` rules out,
-//! or one that is suspended together with it.
+//! or one that is suspended together with it. A machine whose watchdog has become slower may get no lease, and is not
+//! in service while it only probes.
 
 use super::Oracles;
 use crate::{NodeIx, Simulation};
@@ -36,6 +37,7 @@ impl Oracles {
 impl Simulation {
     pub(super) fn note_service(&mut self, host: &str, call: &Call) {
         if call.agent.standard != Standard::Stonith
+            && !(call.action == "monitor" && self.has_slower_watchdog(host))
             && self.node(host).is_none_or(|node| node.status().quorate)
             && let Some(oracles) = &mut self.oracles
         {
