@@ -79,9 +79,10 @@ pub trait Device {
         None
     }
 
-    /// If its arbiter tells: a number that changes whenever a ring without this node may have had the vote.
+    /// If its arbiter tells: a time that advances whenever a ring without this node may have had the vote. Unlike a
+    /// count, it also differs from that of a device that this one has replaced.
     #[doc(hidden)]
-    fn interruptions(&self) -> Option<u64> {
+    fn interrupted_at(&self) -> Option<Duration> {
         None
     }
 

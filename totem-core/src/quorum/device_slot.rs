@@ -15,7 +15,7 @@ const NAME_LENGTH: std::ops::RangeInclusive<usize> = 1..=254;
 pub const ARBITER_HAS_LEASES: &str = "runtime.votequorum.qdevice_leases";
 
 /// The run-time key with the sequence of a ring that gets the vote, if no ring without this node has had it since the
-/// key was last set. Otherwise it is 0.
+/// key was last set. Otherwise it is 0, which can also follow the decision of a ring that needs no vote.
 #[doc(hidden)]
 pub const ARBITER_KEPT_VOTE: &str = "runtime.votequorum.qdevice_kept_vote";
 
@@ -30,8 +30,8 @@ pub(super) struct DeviceSlot {
     /// Its vote was withdrawn or has expired. The flag in this node's record also follows the node's own messages.
     pub(super) is_withdrawn: bool,
     has_leases: Option<bool>,
-    /// The last ring that has got the vote, and the device's interruptions then.
-    last_vote: Option<(RingId, u64)>,
+    /// The last ring that has got the vote, and the device's last interruption then.
+    last_vote: Option<(RingId, Duration)>,
     registering: bool,
 }
 
@@ -127,11 +127,11 @@ impl VoteQuorum {
         if let Some(has_leases) = device.has_leases().filter(|&it| self.device.has_leases.replace(it) != Some(it)) {
             self.key(ARBITER_HAS_LEASES, Value::U8(has_leases.into()));
         }
-        if let Some(count) = device.interruptions().filter(|_| vote)
-            && let before = self.device.last_vote.replace((ring, count))
-            && before != Some((ring, count))
+        if let Some(at) = device.interrupted_at().filter(|_| vote)
+            && let before = self.device.last_vote.replace((ring, at))
+            && before != Some((ring, at))
         {
-            let is_kept = before.is_some_and(|(_, before)| before == count);
+            let is_kept = before.is_some_and(|(_, before)| before == at);
             self.key(ARBITER_KEPT_VOTE, Value::U64(if is_kept { ring.seq } else { 0 }));
         }
         let _ = self.device_poll(now, name, vote, ring);

@@ -86,8 +86,8 @@ pub struct ArbiterClient {
     kept_until: Option<Duration>,
     /// What the last arbiter has said about itself.
     has_leases: Option<bool>,
-    /// How many votes it has received that may have been with another ring before.
-    interruptions: u64,
+    /// When it last received a vote that may have been with another ring before.
+    interrupted_at: Duration,
     reconnect_at: Option<Duration>,
     attempts: u64,
     outputs: VecDeque<DeviceOutput>,
@@ -113,7 +113,7 @@ impl ArbiterClient {
             lease_end: None,
             kept_until: None,
             has_leases: None,
-            interruptions: 0,
+            interrupted_at: Duration::ZERO,
             reconnect_at: None,
             attempts: 0,
             outputs: VecDeque::from([DeviceOutput::Connect]),
@@ -240,7 +240,9 @@ impl ArbiterClient {
     }
 
     fn handle_message(&mut self, now: Duration, message: Message) {
-        self.interruptions += u64::from(message.vote == Some(Vote::Ack) && !message.is_kept);
+        if message.vote == Some(Vote::Ack) && !message.is_kept {
+            self.interrupted_at = now.max(self.interrupted_at + Duration::from_nanos(1));
+        }
         match (self.stage, message.kind) {
             (Stage::Preinit, Kind::PreinitReply) if message.tls != Some(2) => {
                 self.stage = Stage::Init;
@@ -445,8 +447,8 @@ impl Device for ArbiterClient {
         self.kept_until.or(self.lease_end).filter(|_| !self.outlives_arbiter())
     }
 
-    fn interruptions(&self) -> Option<u64> {
-        Some(self.interruptions)
+    fn interrupted_at(&self) -> Option<Duration> {
+        Some(self.interrupted_at)
     }
 
     fn has_leases(&self) -> Option<bool> {

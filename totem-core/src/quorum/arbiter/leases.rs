@@ -33,8 +33,10 @@ impl Arbiter {
     /// A client is given the vote. Returns whether to tell it that no ring without it has had the vote meanwhile.
     pub(super) fn note_vote(&mut self, id: ClientId) -> bool {
         let Some(cluster) = self.cluster_of(id) else { return false };
+        let has_rival = self.sessions_of(&cluster).any(|(other, it)| other == id && self.has_rival(&cluster, it));
         let Ok(session) = self.session(id) else { return false };
-        let is_kept = std::mem::replace(&mut session.keeps_vote, true) && session.has_leases;
+        let is_kept = session.keeps_vote && session.has_leases;
+        session.keeps_vote |= !has_rival;
         let members = session.report.members().to_vec();
         let others =
             self.clients.iter_mut().filter(|(other, it)| *other != id && it.cluster.as_ref() == Some(&cluster));
@@ -42,6 +44,14 @@ impl Arbiter {
             session.keeps_vote &= members.contains(&session.report.node);
         }
         is_kept
+    }
+
+    /// Whether a ring without this client may still count an earlier vote. That does not delay the client's vote if the
+    /// two rings share a member, but the client's ring may be the one that has ended.
+    fn has_rival(&self, cluster: &str, session: &Session) -> bool {
+        let is_connected = |node| self.sessions_of(cluster).any(|(_, it)| it.report.node == node);
+        self.has_lease_apart_from(cluster, &[session.report.node])
+            || (session.grace_end.is_some() && !session.report.members().iter().all(|&node| is_connected(node)))
     }
 
     /// Keeps the vote of a client that is gone, for as long as silence would have kept it.

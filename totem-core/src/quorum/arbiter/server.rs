@@ -63,7 +63,7 @@ pub(super) struct Session {
     pub(super) renews_vote: bool,
     /// Whether the client treats votes as leases.
     pub(super) has_leases: bool,
-    /// Whether it was given the vote, and no ring without it has been since.
+    /// Whether it was given the vote, and no ring without it can have had it since.
     pub(super) keeps_vote: bool,
 }
 

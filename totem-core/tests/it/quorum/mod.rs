@@ -8,3 +8,4 @@ mod growth;
 mod model;
 mod splits;
 mod tables;
+mod wire;

@@ -1,6 +1,7 @@
-//! Checks the list of [`Config::quorum_overlap`] against every sequence of a few faults [QG-4.12].
+//! Checks the list of [`Config::quorum_overlap`] and kept votes against every sequence of a few faults [QG-4.12].
 //! `METRONOME_FULL_MODEL=1` adds one fault to each.
 
+mod kept;
 mod qnetd;
 mod settings;
 mod world;
@@ -35,6 +36,9 @@ struct Search {
     /// The longest overlap, and the steps that lead to it.
     longest: Option<Duration>,
     steps: Vec<Step>,
+    /// How many sequences have a kept vote, and the shortest that has a wrong one.
+    kept_votes: u64,
+    wrong_kept_vote: Option<Vec<Step>>,
 }
 
 impl Search {
@@ -48,6 +52,10 @@ impl Search {
         }
         if rest.overlap > self.longest {
             (self.longest, self.steps) = (rest.overlap, path.clone());
+        }
+        self.kept_votes += u64::from(rest.has_kept_vote);
+        if rest.has_wrong_kept_vote && self.wrong_kept_vote.as_ref().is_none_or(|it| path.len() < it.len()) {
+            self.wrong_kept_vote = Some(path.clone());
         }
         let mut steps = if depth > 0 { world.steps() } else { Vec::new() };
         // One ring of a sequence may be interrupted. That shows only in a later one.
@@ -66,9 +74,18 @@ impl Search {
     }
 }
 
+/// The lower half of the nodes has the vote and then loses the arbiter. The others still believe in the old ring.
+fn unnoticed_split(nodes: usize) -> Vec<Step> {
+    let (lower, others) = (0..nodes.div_ceil(2), nodes.div_ceil(2)..nodes);
+    let form = [Step::Form((1 << lower.end) - 1), Step::Wait(20)];
+    others.clone().map(Step::Cut).chain(form).chain(lower.map(Step::Cut)).chain(others.map(Step::Mend)).collect()
+}
+
 /// Searches from the whole cluster, from a split, and from clusters that have lost their nodes one by one.
 fn search(setting: &Setting) -> Search {
-    let (whole, mut search) = (start(setting), Search::default());
+    let (mut whole, mut search) = (start(setting), Search::default());
+    // Only the kept votes of the sequences count. With qnetd there must be none at all.
+    whole.has_kept_vote &= !setting.voting.has_leases;
     let (nodes, voting, has_device) = (setting.votes.len(), setting.voting, setting.has_device());
     let split = [Step::Split((1 << (nodes / 2)) - 1), Step::Wait(13)];
     let mut beginnings = vec![Vec::new(), split.to_vec()];
@@ -79,6 +96,7 @@ fn search(setting: &Setting) -> Search {
     // The arbiter has forgotten the holder, and given the vote to the other side.
     let forgotten = [Step::ResetAtArbiter(0), Step::Wait(6)];
     beginnings.extend((!voting.has_leases && nodes == 2).then(|| [&split[..], &forgotten].concat()));
+    beginnings.extend((has_device && voting.has_leases).then(|| unnoticed_split(nodes)));
     let shrinks = |to: usize| {
         (to..nodes).rev().flat_map(|left| [Step::Form(1 << left), Step::Form((1 << left) - 1), Step::Wait(13)])
     };
@@ -90,18 +108,25 @@ fn search(setting: &Setting) -> Search {
         path.iter().for_each(|&step| world.apply(step));
         search.explore(&world, &mut path, depth);
     }
-    println!("{setting}: {} sequences, longest overlap {:?}", search.sequences, search.longest);
+    let Search { sequences, kept_votes, longest, .. } = search;
+    println!("{setting}: {sequences} sequences, {kept_votes} with a kept vote, longest overlap {longest:?}");
     search
 }
 
 fn check(setting: &Setting) {
-    let (Search { longest, steps, .. }, claim) = (search(setting), setting.claim());
+    let (Search { longest, steps, kept_votes, wrong_kept_vote, .. }, claim) = (search(setting), setting.claim());
     let holds = match claim {
         Overlap::None => longest.is_none(),
         Overlap::Bounded(limit) => longest <= Some(limit),
         Overlap::Unbounded { .. } => longest >= Some(UNBOUNDED),
     };
     assert!(holds, "{setting}: the product says {claim:?}, but the longest overlap is {longest:?}, after {steps:?}");
+    if !matches!(claim, Overlap::Unbounded { .. }) {
+        assert_eq!(wrong_kept_vote, None, "{setting}: another ring has had quorum despite a kept vote");
+        // Some variations never have quorum.
+        let can_keep = setting.has_device() && setting.voting.has_leases;
+        assert!(if can_keep { kept_votes > 0 || setting.is_variation } else { kept_votes == 0 }, "{setting}");
+    }
 }
 
 /// Each listed setting belongs to one of these, and each of these has a test.
@@ -171,6 +196,57 @@ fn the_search_finds_two_lasting_quorums_in_settings_that_are_not_listed() {
     for setting in settings.into_iter().chain(with_each_size(&[LMS, WAIT])) {
         assert!(matches!(setting.claim(), Overlap::Unbounded { .. }), "{setting}");
         check(&setting);
+    }
+}
+
+#[test]
+fn the_search_finds_an_arbiter_that_calls_every_vote_kept() {
+    // With `ffsplit`, any two quorums of three nodes share a node.
+    for (quorum, nodes) in [(FFSPLIT, 2), (FFSPLIT, 4), (LMS, 2), (LMS, 3), (LMS, 4)] {
+        let (mut world, mut search) = (start(&Setting::new(nodes, &[quorum])), Search::default());
+        world.is_always_kept = true;
+        let mut path = [unnoticed_split(nodes), vec![Step::Wait(13)]].concat();
+        path.iter().for_each(|&step| world.apply(step));
+        search.explore(&world, &mut path, 1);
+        assert!(search.wrong_kept_vote.is_some(), "{quorum} {nodes}");
+    }
+}
+
+/// Whether the second of two nodes is told of a kept vote when it forms its own ring after these steps, and has quorum.
+fn last_node_has_kept_vote(quorum: &str, steps: &[Step]) -> bool {
+    let mut world = start(&Setting::new(2, &[quorum]));
+    steps.iter().for_each(|&step| world.apply(step));
+    [Step::Form(0b10), Step::Wait(20)].into_iter().for_each(|step| world.apply(step));
+    assert_eq!(world.quorums().collect::<Vec<_>>(), [0b10], "{quorum} {steps:?}");
+    assert!(!world.has_wrong_kept_vote, "{quorum} {steps:?}");
+    world.keeps_vote(1)
+}
+
+#[test]
+fn the_survivor_of_a_power_loss_has_kept_the_vote() {
+    for quorum in [FFSPLIT, LMS] {
+        assert!(last_node_has_kept_vote(quorum, &[Step::Pause(0)]), "{quorum}");
+    }
+}
+
+/// The arbiter votes for the ring of both nodes, which only the second still reports.
+#[test]
+fn a_vote_for_an_outdated_ring_is_not_kept_while_a_lost_node_may_hold_one() {
+    for quorum in [FFSPLIT, LMS] {
+        for fault in [Step::ResetAtArbiter(0), Step::RestartArbiter] {
+            let steps = [unnoticed_split(2), vec![fault, Step::Wait(5)]].concat();
+            assert!(!last_node_has_kept_vote(quorum, &steps), "{quorum} {fault:?}");
+        }
+    }
+}
+
+/// The key must become 0 in the ring of both nodes, after the first one has had the vote and lost it.
+#[test]
+fn a_reload_without_a_connection_hides_no_vote_of_a_lost_node() {
+    for quorum in [FFSPLIT, LMS] {
+        let lower_has_vote = [Step::Cut(1), Step::Form(0b01), Step::Wait(20), Step::Cut(0)];
+        let steps = [&lower_has_vote[..], &[Step::Wait(13), Step::Reload(1), Step::Mend(1)]].concat();
+        assert!(last_node_has_kept_vote(quorum, &steps), "{quorum}");
     }
 }
 

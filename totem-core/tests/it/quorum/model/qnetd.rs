@@ -1,6 +1,7 @@
 //! An arbiter that decides as [QG-4.6] and [QG-4.7] describe `corosync-qnetd`: it forgets the vote of a closed
 //! connection, and with `lms` it answers only the client that asks. Older releases of Metronome promise no less.
 
+use super::world::decode;
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -43,9 +44,7 @@ impl Qnetd {
     }
 
     pub(super) fn handle_bytes(&mut self, now: Duration, id: ClientId, bytes: &Bytes) {
-        let mut framing = totem_core::quorum::arbiter::Framing::default();
-        framing.push(bytes);
-        let message = framing.next_message().unwrap().unwrap();
+        let message = decode(bytes);
         match (message.kind, self.sessions.get_mut(&id)) {
             (Kind::Preinit, _) => self.send(id, Message::new(Kind::PreinitReply)),
             (Kind::Init, _) => self.init(now, id, &message),

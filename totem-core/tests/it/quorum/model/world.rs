@@ -3,13 +3,15 @@
 //! A ring *works* while all its members are in it and run. Only then does it deliver, which takes no time. A member
 //! of a ring that does not work keeps its last decision; the wait for a watchdog allows for that separately.
 
+use super::kept::Wait;
 use super::qnetd::Qnetd;
 use bytes::Bytes;
+use itertools::Itertools;
 use std::collections::VecDeque;
 use std::rc::Rc;
 use std::time::Duration;
 use totem_core::config::{Config, DeviceModel, DeviceSettings, Value};
-use totem_core::quorum::arbiter::{Arbiter, ArbiterClient, ArbiterOutput, ClientId, ClientOptions};
+use totem_core::quorum::arbiter::{Arbiter, ArbiterClient, ArbiterOutput, ClientId, ClientOptions, Framing, Message};
 use totem_core::quorum::{ARBITER_HAS_LEASES, Device, DeviceInput, DeviceOutput, Options, Output, Roster, VoteQuorum};
 use totem_core::sync::{Progress, Service, ServiceMessage, SyncPhase};
 use totem_core::wire::{ByteOrder, NodeId, RingId};
@@ -76,6 +78,7 @@ struct Node {
     holds_replies: bool,
     /// When its device first voted for an arbiter without leases. A wait for a watchdog begins anew then.
     first_vote_at: Duration,
+    wait: Wait,
 }
 
 #[derive(Clone)]
@@ -91,6 +94,12 @@ pub(super) struct World {
     overlap_since: Option<Duration>,
     /// The longest time for which a node has waited with quorum, while another ring that works had quorum too.
     pub(super) overlap: Option<Duration>,
+    /// Whether a ring has had quorum with a kept vote.
+    pub(super) has_kept_vote: bool,
+    /// Whether a ring apart from such a one has had quorum during the [`Wait`] of a member.
+    pub(super) has_wrong_kept_vote: bool,
+    /// A mutation: the arbiter calls every vote kept.
+    pub(super) is_always_kept: bool,
 }
 
 fn device_of(config: &Config) -> Option<ArbiterClient> {
@@ -98,6 +107,12 @@ fn device_of(config: &Config) -> Option<ArbiterClient> {
     let DeviceModel::Net(net) = &settings.model else { panic!("only an arbiter is modelled") };
     assert!(!settings.master_wins, "master_wins is not modelled");
     Some(ArbiterClient::new(ClientOptions::of(config, &settings, net)))
+}
+
+pub(super) fn decode(bytes: &[u8]) -> Message {
+    let mut framing = Framing::default();
+    framing.push(bytes);
+    framing.next_message().unwrap().unwrap()
 }
 
 fn pop_if<T>(queue: &mut VecDeque<T>, is_due: impl Fn(&T) -> bool) -> Option<T> {
@@ -127,6 +142,7 @@ impl Node {
             holds_requests: false,
             holds_replies: false,
             first_vote_at: Duration::ZERO,
+            wait: Wait::default(),
         }
     }
 
@@ -146,8 +162,19 @@ impl World {
     pub(super) fn new(configs: Vec<Config>, server: Server) -> World {
         let (nodes, now) = (configs.iter().map(Node::new).collect(), Duration::ZERO);
         let has_heuristics = DeviceSettings::read(&configs[0]).unwrap().is_some_and(|it| it.heuristics.is_some());
-        let (configs, overlap_since, overlap) = (configs.into(), None, None);
-        let mut world = World { configs, has_heuristics, nodes, server, now, counter: 0, overlap_since, overlap };
+        let mut world = World {
+            configs: configs.into(),
+            has_heuristics,
+            nodes,
+            server,
+            now,
+            counter: 0,
+            overlap_since: None,
+            overlap: None,
+            has_kept_vote: false,
+            has_wrong_kept_vote: false,
+            is_always_kept: false,
+        };
         (0..world.nodes.len()).for_each(|at| world.apply(Step::Form(1 << at)));
         [Step::Form(world.all()), Step::Wait(15)].into_iter().for_each(|step| world.apply(step));
         let votes: u32 = world.configs[0].nodes.iter().map(|node| node.votes).sum();
@@ -271,8 +298,10 @@ impl World {
         self.counter += 1;
         let members: Vec<NodeId> = self.each(set).map(|at| NodeId(at as u32 + 1)).collect();
         let ring = RingId::new(members[0], self.counter);
+        let has_join = !self.each(set).map(|at| self.nodes[at].ring).all_equal();
         for at in self.each(told) {
             let node = &mut self.nodes[at];
+            node.wait.has_join |= has_join;
             (node.ring, node.members, node.is_ready, node.is_settled) = (ring, set, false, false);
             node.votes.handle_sync(self.now, SyncPhase::Init { transitional: &[], members: &members, ring });
         }
@@ -392,6 +421,7 @@ impl World {
     fn serve_device(&mut self, at: usize) -> bool {
         let (node, now, mut moved) = (&mut self.nodes[at], self.now, false);
         while let Some(output) = node.votes.poll_output() {
+            node.wait.handle_output(&output);
             let input = match output {
                 Output::NodeList { ring, members } => DeviceInput::Ring { ring, members },
                 Output::Quorum { quorate, .. } => DeviceInput::Quorate(quorate),
@@ -455,6 +485,9 @@ impl World {
             Server::Foreign(it) => it.outputs.pop_front(),
         };
         let (id, input) = match output {
+            Some(ArbiterOutput::Send { to, bytes }) if self.is_always_kept => {
+                (to, DeviceInput::Received(Message { is_kept: true, ..decode(&bytes) }.encode()))
+            }
             Some(ArbiterOutput::Send { to, bytes }) => (to, DeviceInput::Received(bytes)),
             Some(ArbiterOutput::Close(id)) => (id, DeviceInput::Disconnected),
             None => return false,
@@ -474,11 +507,29 @@ impl World {
         rings.filter(move |&members| self.each(members).any(has_quorum))
     }
 
+    /// Whether a node's ring works, and has quorum with a kept vote.
+    pub(super) fn keeps_vote(&self, at: usize) -> bool {
+        self.nodes[at].wait.is_kept_in(self.nodes[at].ring.seq) && self.works(at)
+    }
+
+    fn judge_kept_votes(&mut self, quorums: &[Nodes]) {
+        for at in 0..self.nodes.len() {
+            quorums.iter().for_each(|&ring| self.nodes[at].wait.note_quorum(ring));
+            if self.keeps_vote(at) {
+                let Node { ref wait, members, .. } = self.nodes[at];
+                self.has_kept_vote = true;
+                self.has_wrong_kept_vote |= wait.has_missed_quorum_apart_from(members);
+            }
+        }
+    }
+
     fn measure(&mut self) {
-        let has_two = self.quorums().nth(1).is_some();
+        let quorums = Vec::from_iter(self.quorums());
+        self.judge_kept_votes(&quorums);
+        let has_two = quorums.len() > 1;
         self.overlap_since = has_two.then(|| self.overlap_since.unwrap_or(self.now));
         let Some(since) = self.overlap_since else { return };
-        let first_vote = self.quorums().flat_map(|ring| self.each(ring)).map(|at| self.nodes[at].first_vote_at).min();
+        let first_vote = quorums.iter().flat_map(|&ring| self.each(ring)).map(|at| self.nodes[at].first_vote_at).min();
         self.overlap = self.overlap.max(first_vote.map(|at| self.now - since.max(at)));
     }
 }
