@@ -6,6 +6,10 @@
 //! A plain service has a list, too, with the copies that ran last. The coordinator stores what follows from a change of
 //! the configuration, such as the list that a renamed service inherits.
 //!
+//! A primary's list decides a merge as a client's change does. Nodes with new storage must not displace the
+//! configuration and the data of an absent member, so the services of the initial configuration get their first
+//! primary only when all members have met.
+//!
 //! A copy is named after the storage of its node, so a node that has lost its storage is in no list. While the copy
 //! runs, its name is in a transient attribute.
 
@@ -19,6 +23,7 @@ use crate::Request;
 use crate::context::Context;
 use agents::native::Fitness;
 use agents::standard::{Call, RunId};
+use cib_core::xml::Document;
 use configured::Service;
 use policy_core::coordinator::controller::{CibWrite, NodeId};
 use policy_core::copies::{self, List, Lists, Source};
@@ -92,10 +97,13 @@ pub(crate) struct Scores {
     unstored: Vec<CibWrite>,
     definitions: BTreeMap<String, String>,
     promotable: BTreeMap<String, Service>,
-    /// Whether those four are up to date.
+    /// The services of the initial configuration, until all members have met.
+    initial: BTreeSet<String>,
+    /// Whether those five are up to date.
     has_read: bool,
     runs: plain::Runs,
     group: Vec<NodeId>,
+    have_all_met: bool,
     last_write: u64,
 }
 
@@ -214,8 +222,11 @@ impl Scores {
         if !(cx.may_act() && cx.cib_is_synchronized()) {
             return outputs;
         }
-        if self.group != cx.group() {
-            (self.group, self.has_read) = (cx.group().to_vec(), false);
+        // The cluster gets its identity when all members first meet, but stores that a moment later.
+        let have_all_met = cx.replica.stored_label().is_some_and(|it| it.id.is_some())
+            || cx.config.whole_cluster().iter().all(|id| cx.group().contains(id));
+        if self.group != cx.group() || self.have_all_met != have_all_met {
+            (self.group, self.have_all_met, self.has_read) = (cx.group().to_vec(), have_all_met, false);
         }
         self.read(cx);
         if cx.is_dc() {
@@ -256,6 +267,10 @@ impl Scores {
         }
         let before = std::mem::replace(&mut self.promotable, configured::services(cx.cib(), &cx.config.name));
         self.definitions = copies::definitions(cx.cib());
+        // A text that cannot be parsed has never been in use, because a node does not start with it.
+        let text = cx.config.initial_cib.as_ref().filter(|_| !self.have_all_met && !self.promotable.is_empty());
+        let initial = text.and_then(|it| Document::parse(it).ok());
+        self.initial = initial.iter().flat_map(|it| copies::definitions(it).into_keys()).collect();
         self.unstored = lists::read(cx.cib(), &mut self.lists, &self.definitions);
         // Only the list tells whether the copy of a service that was plain or removed has data.
         for (_, copy) in self.copies.iter_mut().filter(|(it, _)| !before.contains_key(base_name(it))) {
@@ -339,7 +354,10 @@ impl Scores {
     fn warning(&self, cx: &Context<'_>, resource: &str) -> Option<String> {
         let (node, service) = (&cx.config.name, base_name(resource));
         let configured = self.promotable.get(service).filter(|_| self.score(cx, resource) == Some(MAY_LACK_DATA))?;
-        let reason = if self.listed(cx, resource).next().is_none() {
+        let reason = if self.awaits_members(resource) {
+            "an absent member may have its data. Start all members once. If the service is new, call `forget`"
+                .to_owned()
+        } else if self.listed(cx, resource).next().is_none() {
             format!(
                 "it may lack data. Start a copy that the property {}{service} lists, or give the node with the best \
                  data the permanent attribute {SCORE}{service}=10 until its promotion. If the service is new, call \

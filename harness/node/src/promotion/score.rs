@@ -55,9 +55,15 @@ impl Scores {
             (_, Some(0)) => Some(LAST_PRIMARY),
             (_, Some(_)) => Some(FORMER_REPLICA),
             (None, None) => None,
-            _ if self.list(resource).is_none() => Some(NEW),
+            _ if self.list(resource).is_none() && !self.awaits_members(resource) => Some(NEW),
             _ => Some(MAY_LACK_DATA),
         }
+    }
+
+    /// Whether a service may have no list only because the member that knows it is absent.
+    pub(super) fn awaits_members(&self, resource: &str) -> bool {
+        let service = base_name(resource);
+        self.initial.contains(service) && !self.lists.0.contains_key(service)
     }
 
     /// The name of the copy on this node. Those of a unique clone end with their numbers.

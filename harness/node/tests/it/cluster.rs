@@ -198,6 +198,8 @@ pub(crate) struct Cluster {
     pub(crate) storage_hangs: bool,
     /// Nodes that boot list only themselves.
     pub(crate) is_alone: bool,
+    /// Further lines of the initial configuration.
+    pub(crate) also_configured: &'static str,
     /// The nodes are called `0` instead of `n0`, and so on. Their ids begin with 1.
     pub(crate) has_numeric_names: bool,
     /// The nodes are told in which boot of their machines they run.
@@ -300,7 +302,7 @@ impl Cluster {
                     .map(|at| (at as u16 + 1, name(at), address(at))),
             )
             .token_timeout(Duration::from_secs(1))
-            .initial_configuration(CRM);
+            .initial_configuration(format!("{CRM}\n{}", self.also_configured));
         let config =
             if let Some(secret) = self.hosts[at].secret { config.secret(secret) } else { config.trusted_network() };
         let (job, switch) = (Machine(at, self.world.clone()), Machine(at, self.world.clone()));

@@ -477,3 +477,44 @@ fn known_defect_a_service_with_a_new_name_and_new_parameters_waits_for_its_data(
     change(&mut cluster, |it| it.promotable("dbs", "pg").enable("pg"));
     assert_waits_for_n1(&mut cluster, "pg");
 }
+
+/// A cluster that has not started, and whose initial configuration has a promotable service.
+fn with_initial_database() -> Cluster {
+    let also_configured = "primitive db ocf:demo:Database op monitor interval=1s role=Promoted\n\
+        clone dbs db meta promotable=true";
+    Cluster { also_configured, ..Cluster::unstarted(1, NODES) }
+}
+
+/// Keeps n0 off, although it is fenced, until the others run their copies.
+fn start_without_n0(cluster: &mut Cluster) {
+    for _ in 0..500 {
+        switch_off(cluster, 0);
+        cluster.pass(100);
+    }
+    assert_eq!(cluster.node(1).running("db").len(), 2);
+}
+
+#[test]
+fn new_members_that_start_first_take_the_configuration_and_the_primary_of_the_old_one() {
+    let mut cluster = Cluster { is_alone: true, ..with_initial_database() };
+    cluster.hosts[1..].iter_mut().for_each(|host| host.boots_at = Duration::from_secs(40));
+    cluster.pass(30_000);
+    let changed = cluster.ask(0, |node, now| node.change(now, |it| it.service("web", "ocf:demo:Copy")));
+    assert_eq!((changed, promotions(&cluster)), (Outcome::Stored, vec![0]));
+    cluster.is_alone = false;
+    start_without_n0(&mut cluster);
+    cluster.hosts[0].boots_at = cluster.net.now;
+    cluster.pass(20_000);
+    let web = |at: usize| cluster.hosts[at].node.as_ref().map(|it| it.running("web").len());
+    assert_eq!(([0, 1, 2].map(web), promotions(&cluster)), ([Some(1); 3], vec![0, 0]));
+}
+
+#[test]
+fn a_new_cluster_without_a_member_promotes_only_on_request() {
+    let mut cluster = with_initial_database();
+    start_without_n0(&mut cluster);
+    assert!(promotions(&cluster).is_empty());
+    assert!(cluster.has_logged("an absent member may have its data"));
+    change(&mut cluster, |it| it.forget("db"));
+    assert_eq!(primaries(&cluster).len(), 1);
+}
