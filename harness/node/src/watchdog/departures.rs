@@ -286,15 +286,15 @@ mod tests {
     use std::time::Duration;
 
     #[test]
-    fn a_node_without_the_watchdog_that_others_rely_on_starts_nothing() {
+    fn a_node_without_the_watchdog_that_others_rely_on_gets_no_lease() {
         let mut node = Fixture::new(4, "").with_group(&[1, 2]);
         assert!(Watchdog::new(1, Default::default()).may_activate(&node.at(0), false));
         let table = serde_json::from_str(r#"{"1":[[4,1],{"Given":10}]}"#).unwrap();
         let mut watchdog = Watchdog::new(1, Stored::default().merged(&table));
-        for (seconds, may) in [(None, false), (Some(6), false), (Some(5), true)] {
+        for (seconds, until) in [(None, 0), (Some(6), 0), (Some(5), 7)] {
             node.config.watchdog = seconds.map(Duration::from_secs);
             watchdog.handle_acknowledged(&node.at(0), Some(Duration::ZERO));
-            assert_eq!([0, 60].map(|at| watchdog.may_activate(&node.at(at), false)), [may, false], "{seconds:?}");
+            assert_eq!(watchdog.feed_until(&node.at(0), false, false), Duration::from_secs(until), "{seconds:?}");
         }
     }
 }

@@ -88,8 +88,12 @@ fn only_elections_and_joins_stay_in_format_1() {
 
 #[test]
 fn a_longer_body_is_read_as_far_as_it_is_known() {
-    let longer =
-        framed(STAMP, "introduction", &(introduction(), true, true, true, true, "a field of the next release", 7));
+    let quorums = Quorums::default();
+    let longer = framed(
+        STAMP,
+        "introduction",
+        &(introduction(), true, true, true, true, quorums, "a field of the next release", 7),
+    );
     assert_eq!(Message::decode(&longer, NEWEST).1, Ok(Message::Introduction(introduction())));
     let body = encoded(&(1u32, "two"));
     let mut fields = Fields(&body);
