@@ -342,6 +342,8 @@ impl World {
     }
 
     fn reload(&mut self, at: usize) {
+        // The votes of two devices are told apart by their times.
+        self.now += Duration::from_micros(1);
         let (node, now) = (&mut self.nodes[at], self.now);
         node.close();
         let old = std::mem::replace(&mut node.device, device_of(&self.configs[at])).unwrap();
