@@ -54,11 +54,9 @@ impl Watchdog {
     /// With 0, it may have.
     pub(crate) fn handle_kept_vote(&mut self, cx: &Context<'_>, sequence: u64) {
         self.ring_with_kept_vote = Some(sequence).filter(|&it| it != 0);
-        // The members of a ring that is never decided are not reported as joined.
-        if sequence == 0 && cx.membership.is_changing() {
+        // Even if all seem to be present: this ring may have ended, or may never be decided.
+        if sequence == 0 {
             self.restart_waits(cx);
-        } else if sequence == 0 {
-            self.restart_waits_if_tied(cx);
         }
     }
 
