@@ -127,3 +127,14 @@ fn a_clock_that_jumps_forward_shortens_a_wait_by_one_step() {
     waits.handle_acknowledgement(ms(62_000));
     assert!(!waits.has_passed(waits.end(2, wait)));
 }
+
+#[test]
+fn a_wait_needs_a_new_request_after_a_silent_member_has_left() {
+    let (mut waits, end) = (Waits::default(), Duration::from_secs(1));
+    waits.handle_join([2]);
+    waits.handle_acknowledgement(end);
+    waits.stop_awaiting(2);
+    assert!(!waits.has_passed(end));
+    waits.handle_acknowledgement(end);
+    assert!(waits.has_passed(end));
+}

@@ -49,6 +49,8 @@ impl Waits {
 
     /// A member has told all declarations that it knows, or has left.
     pub fn stop_awaiting(&mut self, member: u32) {
+        // The others may have been a quorum only with it, and it may have been the one that knows of a longer lease.
+        self.acknowledged.take_if(|_| self.silent.contains(&member));
         self.silent.remove(&member);
     }
 
