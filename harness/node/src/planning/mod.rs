@@ -277,11 +277,13 @@ fn strands_members(cx: &Context<'_>, watchdog: &Watchdog, request: &ScheduleRequ
 pub(crate) fn task(
     cx: &Context<'_>,
     watchdog: &Watchdog,
-    request: ScheduleRequest,
+    mut request: ScheduleRequest,
     stored: Document,
     mut context: PlanContext,
 ) -> Task {
     context.unfinished = cx.controller.unfinished_actions();
+    // A coordinator without a watchdog of its own would take the cluster to have no fencing, and manage nothing.
+    request.have_watchdog |= watchdog.is_in_use();
     let quorum = watchdog.quorum_for_watchdogs(cx).filter(|_| !request.leaving.is_empty());
     Task::Schedule { request: Box::new(request), stored, context, options: cx.scheduling(), quorum }
 }

@@ -202,6 +202,11 @@ impl Watchdog {
         self.declarations.is_bound()
     }
 
+    /// Whether the cluster relies on watchdogs, and some node has one.
+    pub(crate) fn is_in_use(&self) -> bool {
+        self.is_relied_on && self.declarations.are_in_use()
+    }
+
     /// Whether a node has asked for an unlimited lease, whatever the CIB says.
     pub(crate) fn has_unlimited_lease(&self, id: NodeId) -> bool {
         self.declarations.is_unlimited(id)
