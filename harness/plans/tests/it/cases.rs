@@ -21,7 +21,9 @@ fn written_cases_pass_and_fail_with_pacemakers_plans() {
     let mut wrong = Vec::new();
     for path in paths {
         let case = std::fs::read_to_string(&path).unwrap();
-        for (planner, prefix) in [(Planner::Metronome, "# Fails: "), (Planner::Pacemaker, "# Pacemaker: ")] {
+        let planners = [(Planner::Metronome, "# Fails: "), (Planner::Pacemaker, "# Pacemaker: ")];
+        // A comparison runs both planners by itself.
+        for (planner, prefix) in planners.into_iter().take(if case.contains("\ncompare ") { 1 } else { 2 }) {
             let expected = case.lines().find_map(|line| line.strip_prefix(prefix)).unwrap_or("passes");
             let result = run(&case, planner, expected).err().unwrap_or("passes".to_owned());
             if !result.starts_with(expected) {

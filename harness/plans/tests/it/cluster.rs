@@ -1,5 +1,6 @@
 //! A CIB that changes as that of a cluster does: by the results of actions, and by events.
 
+use crate::services::Services;
 use cib_core::cib::pairs;
 use cib_core::xml::{Document, XmlNode};
 use policy_core::Options;
@@ -8,24 +9,40 @@ use policy_core::display::simulate::{Copy, Injections, execute_compact, try_inje
 use policy_core::scheduler::graph::{Action, CompactGraph, ElementKind, Step};
 use policy_core::scheduler::model::{Model, Role, base_name};
 
-const EMPTY: &str = r#"<cib validate-with="pacemaker-4.0" crm_feature_set="3.20.5" admin_epoch="0" epoch="1"
+pub(crate) const EMPTY: &str = r#"<cib validate-with="pacemaker-4.0" crm_feature_set="3.20.5" admin_epoch="0" epoch="1"
     num_updates="0" have-quorum="1" dc-uuid="1"><configuration><crm_config/><nodes/><resources/><constraints/>
     </configuration><status/></cib>"#;
+
+/// The document for a text of `crm configure`.
+pub(crate) fn configured(configuration: &str) -> Document {
+    let mut cib = Document::parse(EMPTY).unwrap();
+    cib_core::crmsh::configure(&mut cib, configuration).unwrap_or_else(|error| panic!("{error}\n{configuration}"));
+    cib
+}
 
 #[derive(Clone)]
 pub(crate) struct Cluster {
     pub(crate) cib: Document,
     pub(crate) clock: i64,
+    pub(crate) services: Services,
+    /// The names and ids of the members.
+    members: Vec<(String, String)>,
     /// The resource and the operation that fails the next time.
     failing: Option<(String, String)>,
 }
 
 impl Cluster {
-    /// All members are online, and nothing has been probed. Members are named n1, n2 and so on.
     pub(crate) fn new(configuration: &str) -> Cluster {
-        let mut cib = Document::parse(EMPTY).unwrap();
-        cib_core::crmsh::configure(&mut cib, configuration).unwrap_or_else(|error| panic!("{error}\n{configuration}"));
-        let mut cluster = Cluster { cib, clock: 1_800_000_000, failing: None };
+        Cluster::of(configured(configuration))
+    }
+
+    /// The cluster of a document with an empty status. All members are online, and all tickets are granted.
+    pub(crate) fn of(cib: Document) -> Cluster {
+        let clock = 1_800_000_000;
+        let m = Model::read(&cib, &Options::at(clock)).unwrap();
+        let members = m.nodes.iter().filter(|it| !it.is_remote_type());
+        let members = members.map(|it| (m.text(it.name).to_owned(), m.text(it.id).to_owned())).collect();
+        let mut cluster = Cluster { cib, clock, services: Services::default(), members, failing: None };
         cluster.members().iter().for_each(|node| cluster.set_state(node, true, true));
         cluster.apply("ticket true");
         cluster
@@ -39,25 +56,24 @@ impl Cluster {
         Model::read(&self.cib, &self.options()).unwrap()
     }
 
-    fn members(&self) -> Vec<String> {
-        let nodes = self.cib.children(self.cib.path(self.cib.root(), &["configuration", "nodes"]).unwrap());
-        nodes.filter_map(|it| self.cib.attr(it, "uname")).filter(|it| it.starts_with('n')).map(str::to_owned).collect()
+    pub(crate) fn members(&self) -> Vec<String> {
+        self.members.iter().map(|it| it.0.clone()).collect()
     }
 
     fn state(&mut self, node: &str) -> XmlNode {
         let status = self.cib.child(self.cib.root(), "status").unwrap();
         let known = self.cib.children(status).find(|&it| self.cib.attr(it, "uname") == Some(node));
-        known.unwrap_or_else(|| match node.strip_prefix('n') {
-            Some(id) => self.cib.append_with(status, "node_state", &[("id", id), ("uname", node)]),
+        known.unwrap_or_else(|| match self.members.iter().find(|it| it.0 == node) {
+            Some((_, id)) => self.cib.append_with(status, "node_state", &[("id", id), ("uname", node)]),
             None => {
                 self.cib.append_with(status, "node_state", &[("id", node), ("uname", node), ("remote_node", "true")])
             }
         })
     }
 
-    fn is_up(&mut self, node: &str) -> bool {
-        let state = self.state(node);
-        self.cib.attr(state, "in_ccm") == Some("true")
+    pub(crate) fn is_up(&self, node: &str) -> bool {
+        let mut states = self.cib.children(self.cib.child(self.cib.root(), "status").unwrap());
+        states.any(|it| self.cib.attr(it, "uname") == Some(node) && self.cib.attr(it, "in_ccm") == Some("true"))
     }
 
     fn set_state(&mut self, node: &str, is_up: bool, is_expected: bool) {
@@ -65,8 +81,11 @@ impl Cluster {
         let values = if is_up { ["true", "online", "member"] } else { ["false", "offline", "down"] };
         ["in_ccm", "crmd", "join"].iter().zip(values).for_each(|(name, value)| self.cib.set_attr(state, name, value));
         self.cib.set_attr(state, "expected", if is_expected { "member" } else { "down" });
-        if let Some(coordinator) = self.members().into_iter().find(|it| self.is_up(it)) {
-            self.cib.set_attr(self.cib.root(), "dc-uuid", &coordinator[1..]);
+        if let Some((_, coordinator)) = self.members.iter().find(|it| self.is_up(&it.0)) {
+            self.cib.set_attr(self.cib.root(), "dc-uuid", coordinator);
+        }
+        if !is_up {
+            self.services.end(&|it, _| it == node);
         }
     }
 
@@ -90,7 +109,7 @@ impl Cluster {
         pairs::put(&mut self.cib, owner, "instance_attributes", &format!("status-{node}"), name, value);
     }
 
-    /// Records the result of an action, and returns whether it has succeeded.
+    /// Records the result of an action, and returns whether it is the expected one.
     pub(crate) fn execute(&mut self, model: &Model, action: &Action) -> bool {
         let Some(node) = action.element.node.as_ref().map(|it| it.name.as_str()) else { return true };
         let id = action.primitive.as_ref().map_or("", |it| &it.id);
@@ -111,7 +130,10 @@ impl Cluster {
             "notify" => {}
             operation => {
                 let fails = self.failing.take_if(|it| it.0 == base_name(id) && it.1 == operation).is_some();
-                let failures = Vec::from_iter(fails.then(|| format!("{}@{node}=1", action.element.key)));
+                let is_probe = operation == "monitor" && action.interval_ms() == 0;
+                let found = is_probe.then(|| self.services.probe(node, id)).filter(|&rc| rc != action.target_rc());
+                let unexpected = fails.then_some(1).or(found);
+                let failures = Vec::from_iter(unexpected.map(|rc| format!("{}@{node}={rc}", action.element.key)));
                 let mut graph = CompactGraph::default();
                 graph.steps.push(Step::new(0, action.clone(), Vec::new()));
                 execute_compact(
@@ -121,6 +143,12 @@ impl Cluster {
                     &failures,
                     &mut Report::new(),
                 );
+                if !fails {
+                    self.services.apply(model, action, node, id);
+                }
+                if found.is_some() {
+                    self.erase(node, |_, it| it.ends_with(&format!("-{id}#monitor_0")));
+                }
                 if operation == "stop" {
                     self.erase(node, |_, it| it.starts_with(&format!("{id}_monitor_")));
                 }
@@ -128,7 +156,7 @@ impl Cluster {
                     let state = self.state(id);
                     self.cib.set_attr(state, "node_fenced", "0");
                 }
-                return !fails;
+                return unexpected.is_none();
             }
         }
         true
@@ -142,16 +170,49 @@ impl Cluster {
         let Some((r, node)) = active.filter(|it| base_name(m.id(it.0)) == name).max_by_key(|it| m[it.0].role) else {
             return;
         };
-        let (interval, rc) = if m[r].role == Role::Promoted { (9000, 9) } else { (10_000, 1) };
+        let (healthy, rc) = if m[r].role == Role::Promoted { ("8", 9) } else { ("0", 1) };
         let (id, node) = (m.text(m.history_name(r)), m.node_name(node));
-        let (state, key) = (self.state(node), format!("{id}_monitor_{interval}"));
-        let Some(monitor) = self.cib.find_id(state, &key) else { return };
+        let (state, prefix) = (self.state(node), format!("{id}_monitor_"));
+        let is_it = |&it: &XmlNode| {
+            self.cib.id(it).is_some_and(|key| key.starts_with(&prefix)) && self.cib.attr(it, "rc-code") == Some(healthy)
+        };
+        let Some(monitor) = self.cib.descendants(state).find(is_it) else { return };
+        self.services.end(&|here, it| (here, it) == (node, id));
+        let key = self.cib.id(monitor).unwrap();
         let digest = self.cib.attr(monitor, "op-digest").unwrap().to_owned();
         let injections = Injections { operations: vec![format!("{key}@{node}={rc}")], ..Injections::default() };
         try_inject(&mut Copy::new(&mut self.cib, self.clock, false), &m, &injections, &mut Report::new()).unwrap();
         // With another digest, the failure would be cleared as one of an older configuration.
         let failure = self.cib.find_id(state, &format!("{id}_last_failure_0")).unwrap();
         self.cib.set_attr(failure, "op-digest", &digest);
+    }
+
+    /// Deletes the histories and fail counts of a primitive on all nodes that can be reached. Like the controller, it
+    /// leaves an empty history where the primitive runs and might not be probed again.
+    fn refresh(&mut self, name: &str) {
+        let m = self.model();
+        let limits_discovery = self.cib.descendants(self.cib.root()).any(|it| {
+            self.cib.attr(it, "resource-discovery").is_some_and(|mode| mode != "always")
+                || self.cib.attr(it, "name") == Some("resource-discovery-enabled")
+        });
+        for node in m.nodes_in_order().filter(|&it| m[it].online()).map(|it| m.node_name(it)) {
+            let state = self.state(node);
+            for element in Vec::from_iter(self.cib.descendants(state).filter(|&it| self.cib.name(it) == "lrm_resource"))
+            {
+                match self.cib.id(element).filter(|id| base_name(id) == name) {
+                    Some(id) if limits_discovery && self.services.probe(node, id) != 7 => {
+                        Vec::from_iter(self.cib.children(element)).into_iter().for_each(|it| self.cib.remove(it));
+                    }
+                    Some(_) => self.cib.remove(element),
+                    None => {}
+                }
+            }
+            self.erase(node, |_, id| {
+                let counted =
+                    ["fail-count-", "last-failure-"].iter().find_map(|it| id.strip_prefix(it)?.split_once('#'));
+                counted.is_some_and(|it| base_name(it.0) == name)
+            });
+        }
     }
 
     /// Applies an event. `cases/README.md` lists them.
@@ -177,17 +238,26 @@ impl Cluster {
             ["attribute", node, name, value] => self.set_attribute(node, name, value),
             ["kill", name] => self.kill(name, None),
             ["kill", name, node] => self.kill(name, Some(node)),
-            ["refresh", name] => {
+            ["refresh", name] => self.refresh(name),
+            ["forget", name] => {
                 for node in self.members().into_iter().filter(|it| self.is_up(it)).collect::<Vec<_>>() {
                     self.erase(&node, |element, id| element == "lrm_resource" && base_name(id) == name);
+                    self.services.end(&|here, id| here == node && base_name(id) == name);
                 }
             }
             ["fail", name, operation] => self.failing = Some((name.to_owned(), operation.to_owned())),
             ["ticket", granted] => {
                 let status = self.cib.child(root, "status").unwrap();
                 let tickets = self.cib.child(status, "tickets").unwrap_or_else(|| self.cib.append(status, "tickets"));
-                let ticket = pairs::set(&mut self.cib, tickets, "ticket_state", "site");
-                self.cib.set_attr(ticket, "granted", granted);
+                let names = self.cib.descendants(root).filter_map(|it| self.cib.attr(it, "ticket"));
+                for name in Vec::from_iter(names.map(str::to_owned)) {
+                    let ticket = pairs::set(&mut self.cib, tickets, "ticket_state", &name);
+                    self.cib.set_attr(ticket, "granted", granted);
+                }
+            }
+            ["property", name, value] => {
+                let options = self.cib.path(root, &["configuration", "crm_config"]).unwrap();
+                pairs::put(&mut self.cib, options, "cluster_property_set", "cib-bootstrap-options", name, value);
             }
             ["wait", seconds] => self.clock += seconds.parse::<i64>().unwrap(),
             [kind @ ("meta" | "instance"), id, name, value] => {
@@ -195,11 +265,12 @@ impl Cluster {
                     self.cib.find_id(self.cib.path(root, &["configuration", "resources"]).unwrap(), id).unwrap();
                 pairs::put(&mut self.cib, owner, &format!("{kind}_attributes"), &format!("{id}-{kind}"), name, value);
             }
-            ["prefer", id, node, score] => {
+            ["prefer", id, node, score, ref role @ ..] => {
                 let constraints = self.cib.path(root, &["configuration", "constraints"]).unwrap();
                 let attributes =
                     [("id", &*format!("at-{}", self.clock)), ("rsc", id), ("node", node), ("score", score)];
-                self.cib.append_with(constraints, "rsc_location", &attributes);
+                let location = self.cib.append_with(constraints, "rsc_location", &attributes);
+                role.iter().for_each(|role| self.cib.set_attr(location, "role", role));
             }
             _ => panic!("unknown event: {event}"),
         }

@@ -235,7 +235,7 @@ impl Sample {
             14 => format!("kill {primitive}, run 1000, wait 4000"),
             15 => format!("kill {primitive}, run 1000, ticket false"),
             16 if matches!(self.kinds[n], Group | ClonedGroup) => format!("meta b{n} is-managed false"),
-            17 => format!("refresh {primitive}, {}", self.event()),
+            17 => format!("forget {primitive}, {}", self.event()),
             _ => format!("kill {primitive}"),
         }
     }
@@ -249,6 +249,10 @@ impl Sample {
             format!("{first}, run {}, {}", self.random.random_range(0..8), self.event())
         }
     }
+}
+
+pub(crate) fn sampled_configuration(seed: u64) -> String {
+    Sample::new(seed).configuration()
 }
 
 #[test]

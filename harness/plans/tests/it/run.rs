@@ -1,6 +1,7 @@
 //! Plans, checks and executes until a cluster comes to rest.
 
 use crate::cluster::Cluster;
+use crate::oracle;
 use harness_plans::{Scope, check};
 use policy_core::scheduler::graph::{Action, CompactGraph, ElementKind};
 use policy_core::scheduler::model::{Model, ResourceFlags, Role, base_name};
@@ -10,12 +11,27 @@ use rand::{RngExt, SeedableRng};
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-const MAX_PLANS: usize = 16;
+pub(crate) const MAX_PLANS: usize = 16;
 
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Planner {
     Pacemaker,
     Metronome,
+}
+
+/// The decisions, the graph, and why actions are blocked.
+pub(crate) type Plan = (Model, CompactGraph, Vec<String>);
+
+impl Planner {
+    pub(crate) fn plan(self, cluster: &Cluster) -> Plan {
+        if self == Planner::Pacemaker {
+            let mut model = cluster.model();
+            let graph = model.decide_compact();
+            return (model, graph, Vec::new());
+        }
+        let plan = plan_transition(&cluster.cib, &PlanContext::default(), &cluster.options()).unwrap();
+        (plan.model, plan.graph, plan.blocked)
+    }
 }
 
 #[derive(Clone)]
@@ -37,8 +53,13 @@ pub(crate) fn describe(action: &Action) -> String {
     format!("{operation} {id} {}", action.element.node.as_ref().map_or("", |it| &it.name))
 }
 
-fn is_real(action: &Action) -> bool {
+pub(crate) fn is_real(action: &Action) -> bool {
     action.element.kind != ElementKind::Pseudo || action.element.operation == "stonith"
+}
+
+/// Like Pacemaker's, a plan repeats the cancellation of a failed monitor that is not started again.
+pub(crate) fn changes_nothing(action: &Action) -> bool {
+    matches!(action.element.operation.as_str(), "cancel" | "notify")
 }
 
 /// One of the orders that a graph allows.
@@ -82,6 +103,11 @@ impl Run {
                 .ok_or(format!("expect: {expectation}, in {:?}", self.actions));
         }
         self.actions.clear();
+        if let Some(events) = line.strip_prefix("compare ") {
+            let (outcome, verdict) = oracle::compare(&self.cluster, events);
+            (self.cluster, self.actions, self.blocked) = (outcome.cluster, outcome.actions, outcome.blocked);
+            return verdict.map(drop);
+        }
         for event in line.split(", ").filter(|&event| event != "start") {
             match event.strip_prefix("run ") {
                 Some(count) => _ = self.transition(count.parse().unwrap())?,
@@ -114,23 +140,13 @@ impl Run {
         }
     }
 
-    fn plan(&mut self) -> (Model, CompactGraph) {
-        if self.planner == Planner::Pacemaker {
-            let mut model = self.cluster.model();
-            let graph = model.decide_compact();
-            return (model, graph);
-        }
-        let plan = plan_transition(&self.cluster.cib, &PlanContext::default(), &self.cluster.options()).unwrap();
-        self.blocked = plan.blocked;
-        (plan.model, plan.graph)
-    }
-
     /// Makes a plan, and executes it up to a failure or this many actions. Returns whether the cluster is at rest.
     fn transition(&mut self, limit: usize) -> Result<bool, String> {
-        let (model, graph) = catch_unwind(AssertUnwindSafe(|| self.plan())).map_err(|_| "panic: in the planner")?;
+        let plan = catch_unwind(AssertUnwindSafe(|| self.planner.plan(&self.cluster)));
+        let (model, graph, blocked) = plan.map_err(|_| "panic: in the planner")?;
+        self.blocked = blocked;
         let order = random_order(&graph, self.cluster.clock);
-        // Like Pacemaker's, a plan repeats the cancellation of a failed monitor that is not started again.
-        let is_at_rest = order.iter().all(|it| matches!(it.element.operation.as_str(), "cancel" | "notify"));
+        let is_at_rest = order.iter().all(|it| changes_nothing(it));
         if testkit::wants_trace() {
             println!("{}", Vec::from_iter(order.iter().map(|it| describe(it))).join(", "));
             self.blocked.iter().for_each(|reason| println!("    {reason}"));

@@ -1,0 +1,87 @@
+//! What really runs, whatever the status says.
+
+use policy_core::scheduler::graph::Action;
+use policy_core::scheduler::model::{Model, Role, base_name};
+use std::collections::BTreeMap;
+
+/// Numbers of instances, by the name of the primitive and the role `Started` or `Promoted`.
+pub(crate) type Counts = BTreeMap<(String, Role), usize>;
+
+#[derive(Clone)]
+struct Instance {
+    is_promoted: bool,
+    /// The guests that run in it.
+    guests: Vec<String>,
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct Services {
+    /// By the node, and the id under which that knows the resource.
+    running: BTreeMap<(String, String), Instance>,
+    /// How often an instance has lost its role, by an action or with its node.
+    pub(crate) ended: Counts,
+}
+
+fn count(counts: &mut Counts, id: &str, role: Role) {
+    *counts.entry((base_name(id).to_owned(), role)).or_default() += 1;
+}
+
+impl Services {
+    pub(crate) fn counts(&self) -> Counts {
+        let mut counts = Counts::new();
+        for ((_, id), instance) in &self.running {
+            count(&mut counts, id, Role::Started);
+            if instance.is_promoted {
+                count(&mut counts, id, Role::Promoted);
+            }
+        }
+        counts
+    }
+
+    /// The nodes, each with the ids of what it runs.
+    pub(crate) fn places(&self) -> impl Iterator<Item = &(String, String)> {
+        self.running.keys()
+    }
+
+    /// The result of a probe.
+    pub(crate) fn probe(&self, node: &str, id: &str) -> i32 {
+        self.running.get(&(node.to_owned(), id.to_owned())).map_or(7, |it| if it.is_promoted { 8 } else { 0 })
+    }
+
+    /// Ends the instances that a test of their node and id selects.
+    pub(crate) fn end(&mut self, test: &dyn Fn(&str, &str) -> bool) {
+        for ((_, id), instance) in Vec::from_iter(self.running.extract_if(.., |(node, id), _| test(node, id))) {
+            count(&mut self.ended, &id, Role::Started);
+            if instance.is_promoted {
+                count(&mut self.ended, &id, Role::Promoted);
+            }
+            self.end(&|node, _| instance.guests.iter().any(|guest| guest == node));
+        }
+    }
+
+    /// Applies an action that has succeeded.
+    pub(crate) fn apply(&mut self, m: &Model, action: &Action, node: &str, id: &str) {
+        let key = (node.to_owned(), id.to_owned());
+        match action.element.operation.as_str() {
+            "start" => {
+                let launched = m.resource(id).into_iter().flat_map(|r| &m[r].launched);
+                let guests = launched.filter_map(|&r| Some(m.node_name(m[r].remote_node?).to_owned())).collect();
+                self.running.entry(key).or_insert(Instance { is_promoted: false, guests });
+            }
+            "stop" => self.end(&|here, it| (here, it) == (node, id)),
+            operation @ ("promote" | "demote") => {
+                let Some(instance) = self.running.get_mut(&key) else { return };
+                if instance.is_promoted && operation == "demote" {
+                    count(&mut self.ended, id, Role::Promoted);
+                }
+                instance.is_promoted = operation == "promote";
+            }
+            "migrate_to" => {
+                let target = (action.meta("migrate_target").unwrap().to_owned(), id.to_owned());
+                let instance = self.running.remove(&key);
+                self.running.extend(instance.map(|it| (target, it)));
+            }
+            _ => {}
+        }
+    }
+}
