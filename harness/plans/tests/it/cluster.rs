@@ -121,6 +121,14 @@ impl Cluster {
                 self.cib.set_attr(state, "node_fenced", &self.clock.to_string());
             }
             _ if action.element.kind == ElementKind::Pseudo => {}
+            "stonith" => {
+                self.set_attribute(node, "#node-unfenced", &self.clock.to_string());
+                for name in ["digests-all", "digests-secure"] {
+                    action
+                        .meta(&name.replace('-', "_"))
+                        .inspect(|it| self.set_attribute(node, &format!("#{name}"), it));
+                }
+            }
             "do_shutdown" => self.power_off(node),
             "cancel" => self.erase(node, |_, it| it == action.element.key),
             "delete" | "lrm_delete" => self.erase(node, |name, it| name == "lrm_resource" && it == id),

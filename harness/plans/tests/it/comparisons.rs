@@ -15,8 +15,8 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 const INPUTS_PER_SEED: usize = 10;
-/// Reducing takes long, so only the first failures of a run are reduced.
-const MAX_REDUCED: usize = 40;
+/// Reducing takes long, so only this many failures of a run are reduced, or as many as `METRONOME_REDUCE` says.
+const REDUCED: usize = 10;
 const RESOURCES: [&str; 4] = ["primitive", "group", "clone", "bundle"];
 
 /// Draws events for one cluster.
@@ -164,7 +164,13 @@ impl Failure {
     }
 
     fn case(&self) -> String {
-        let configuration = cib_core::crmsh::show(&self.cib).replace(" \\\n\t", " ");
+        let mut cib = self.cib.clone();
+        let is_set = |name: &str| {
+            name.ends_with("_attributes") || ["operations", "utilization", "cluster_property_set"].contains(&name)
+        };
+        let empty = cib.descendants(cib.root()).filter(|&it| is_set(cib.name(it)) && !cib.has_nodes(it));
+        Vec::from_iter(empty).into_iter().for_each(|it| cib.remove(it));
+        let configuration = cib_core::crmsh::show(&cib).replace(" \\\n\t", " ");
         let lines = String::from_iter(self.lines.iter().map(|line| format!("compare {line}\n")));
         format!("# Seed {}\n# Fails: {}\n{}\n---\n{lines}", self.seed, self.error, configuration.trim_end())
     }
@@ -193,7 +199,8 @@ fn sweep(seeds: Range<u64>, configuration: impl Fn(u64) -> Document + Sync) {
     }
     let mut failures = Vec::from_iter(all.into_iter().filter_map(Result::err));
     failures.dedup_by_key(|it| it.seed);
-    failures.par_iter_mut().take(if testkit::wants_trace() { 0 } else { MAX_REDUCED }).for_each(|it| it.reduce());
+    let reduced = std::env::var("METRONOME_REDUCE").map_or(REDUCED, |it| it.parse().unwrap());
+    failures.par_iter_mut().take(if testkit::wants_trace() { 0 } else { reduced }).for_each(|it| it.reduce());
     failures.iter().for_each(|it| println!("{}", it.case()));
     println!("{total} inputs: {counts:?}");
     assert!(failures.is_empty() && total > 0, "the oracle fails with {} seeds", failures.len());

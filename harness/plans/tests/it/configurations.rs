@@ -1,6 +1,7 @@
 //! Other people's configurations, completed so that the model can start them.
 
 use crate::cluster::EMPTY;
+use cib_core::cib::pairs;
 use cib_core::xml::{Document, Limits};
 use policy_core::scheduler::model::{Kind, Model, ResourceFlags};
 use policy_core::{Options, prepare};
@@ -18,6 +19,7 @@ pub(crate) fn read(path: &Path) -> Document {
     let text = |path: &Path| std::fs::read_to_string(path).unwrap();
     let mut cib = Document::parse(EMPTY).unwrap();
     if path.is_dir() {
+        cib.set_attr(cib.root(), "validate-with", "pacemaker-3.9");
         // Excerpts have placeholders, and refer to what they do not show. Such statements are refused.
         for excerpt in entries(path).iter().map(|it| text(it).replace("\\\n", " ")) {
             excerpt.lines().for_each(|statement| _ = cib_core::crmsh::configure(&mut cib, statement));
@@ -44,6 +46,11 @@ fn complete(cib: &mut Document) {
     // A document that does not follow its schema has not been upgraded.
     for node in Vec::from_iter(cib.children(nodes).filter(|&it| cib.attr(it, "type") == Some("normal"))) {
         cib.remove_attr(node, "type");
+    }
+    for clone in Vec::from_iter(cib.children_named(resources, "master")) {
+        cib.rename(clone, "clone");
+        let set = format!("{}-added", cib.id(clone).unwrap());
+        pairs::put(cib, clone, "meta_attributes", &set, "promotable", "true");
     }
     let m = Model::read(cib, &Options::at(0)).unwrap();
     let members = m.nodes.iter().filter(|it| !it.is_remote_type()).count();

@@ -21,6 +21,14 @@ pub(crate) struct Outcome {
     fenced: BTreeSet<String>,
 }
 
+impl Outcome {
+    fn summary(&self) -> String {
+        let is_minor = |it: &str| ["probe ", "monitor ", "notify ", "cancel "].iter().any(|name| it.starts_with(name));
+        let actions = Vec::from_iter(self.actions.iter().map(String::as_str).filter(|it| !is_minor(it)).take(30));
+        format!("{}{}", actions.join(", "), if self.is_at_rest { "" } else { ", and no rest" })
+    }
+}
+
 /// Why a comparison passes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Pass {
@@ -61,7 +69,9 @@ pub(crate) fn settle(start: &Cluster, planner: &mut dyn FnMut(&Cluster) -> Plan)
             (is_at_rest, blocked) = (waves.iter().flatten().all(|it| changes_nothing(it)), reasons);
             for wave in waves {
                 actions.extend(wave.iter().map(|it| describe(it)));
-                let fences = wave.iter().filter(|it| it.meta("stonith_action").is_some_and(|it| it != "on"));
+                // The fencing of a guest is no action. It stands for the end of its VM or container, which is counted.
+                let real = wave.iter().filter(|it| it.element.kind != ElementKind::Pseudo);
+                let fences = real.filter(|it| it.meta("stonith_action").is_some_and(|it| it != "on"));
                 fenced.extend(fences.filter_map(|it| Some(it.element.node.as_ref()?.name.clone())));
                 if wave.iter().filter(|it| !cluster.execute(&model, it)).count() > 0 {
                     break;
@@ -123,7 +133,8 @@ fn compare_planner(
     let Ok(ours) = catch_unwind(AssertUnwindSafe(|| settle(&start, planner))) else {
         return (theirs, Err("panic: in the planner".to_owned()));
     };
-    let verdict = judge(&start, &ours, &theirs);
+    let verdict = judge(&start, &ours, &theirs)
+        .map_err(|harm| format!("{harm}\n# We: {}\n# They: {}", ours.summary(), theirs.summary()));
     (ours, verdict)
 }
 
