@@ -60,7 +60,6 @@ fn reference_plans_agree_with_crm_simulate() {
             cluster = settle(&cluster, &mut planner).cluster;
         }
     }
-    println!("{} of {total} plans agree\n{}", total - wrong.len(), wrong.join("\n"));
-    // Our scheduler follows Pacemaker 3, which places a few resources differently than 2.1.
-    assert!(total > 0 && wrong.len() * 20 <= total, "more than one plan in twenty differs");
+    println!("{} of {total} plans agree", total - wrong.len());
+    assert!(total > 0 && wrong.is_empty(), "{}", wrong.join("\n"));
 }
