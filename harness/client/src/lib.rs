@@ -24,6 +24,7 @@ pub mod resource_agents;
 mod resource_checks;
 #[doc(hidden)]
 pub mod risks;
+mod waiting;
 
 pub use cleanup::cleanup_requests;
 pub use fencing::{fencing_event, fencing_history};
@@ -31,3 +32,4 @@ pub use instances::{Instance, instances};
 pub use node::{CibResponse, ClientError, NodeClient, xpath_literal};
 pub use quorum::ignores_majority;
 pub use resource_checks::devices_without_target;
+pub use waiting::waiting_reasons;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::error::{Result, fail};
 use super::session::Session;
-use harness_client::{NodeClient, cleanup_requests};
+use harness_client::{NodeClient, cleanup_requests, waiting_reasons};
 use harness_drive::cluster::Request;
 use policy_core::coordinator::attributes::Update;
 
@@ -84,7 +84,7 @@ pub(super) fn wait_if_requested(session: &Session) -> Result {
     if session.options.is_true("core.wait") { wait(session) } else { Ok(()) }
 }
 
-/// Waits until the cluster has nothing left to do. Fails if that takes too long.
+/// Waits until the cluster has nothing left to do, and says which changes it has postponed. Fails if that takes too long.
 pub(super) fn wait(session: &Session) -> Result {
     let Some(live) = node(session) else { return Ok(()) };
     let mut timer = harness_client::clock::Timer::start();
@@ -94,6 +94,10 @@ pub(super) fn wait(session: &Session) -> Result {
         // transition.
         quiet = if live.status()?.idle { quiet + 1 } else { 0 };
         if quiet > 1 {
+            // The wait has succeeded, even if the node is gone by now.
+            if let Ok(cib) = session.store.read_live() {
+                waiting_reasons(&cib).iter().for_each(|reason| println!("WARNING: {reason}"));
+            }
             return Ok(());
         }
         timer.sleep(Duration::from_millis(250));

@@ -1,5 +1,5 @@
-//! Reads the mandatory constraints. Those with tags, templates, `clone-min`, `require-all` or `node-attribute`, and
-//! colocation sets, are left out.
+//! Reads the mandatory constraints. Those with tags, templates or `node-attribute`, sets with `require-all=false`, and
+//! colocation sets are left out. Of a clone with `clone-min`, one instance counts as enough.
 
 use crate::execution::service;
 use cib_core::rules::{HealthScores, Score, is_true, parse_boolean};
@@ -72,13 +72,15 @@ pub(crate) fn orderings(m: &Model) -> Vec<Ordering> {
         let attr = |name| m.config.attr(constraint, name);
         let is_mandatory = attr("kind").map_or(attr("score") != Some("0"), |kind| kind == "Mandatory");
         let first = side(m, attr("first"), attr("first-action"));
-        let first = first.filter(|it| m.meta(it.0, "clone-min").is_none() && attr("require-all").is_none());
+        let has_minimum = first.and_then(|it| m[it.0].clone_state()).is_some_and(|clone| {
+            clone.clone_min.map_or(attr("require-all").is_some_and(|it| !is_true(Some(it))), |minimum| minimum > 0)
+        });
         let pair = first.zip(side(m, attr("then"), attr("then-action").or(attr("first-action"))));
         for (first, then) in pair.into_iter().chain(pairs_of_sets(m, constraint)) {
             let are_cloned = m[first.0].kind() >= Kind::Clone && m[then.0].kind() >= Kind::Clone;
             let symmetric = attr("symmetrical").and_then(parse_boolean) != Some(false);
             if is_mandatory && !m.is_ancestor(first.0, then.0) && !m.is_ancestor(then.0, first.0) {
-                let local = are_cloned && is_true(m.meta(then.0, "interleave"));
+                let local = are_cloned && !has_minimum && is_true(m.meta(then.0, "interleave"));
                 all.push(Ordering { first, then, symmetric, local });
                 // A dependent that is colocated with a clone also needs the instance on its own node.
                 let implies = |stronger: Side, weaker: Side| stronger.0 == weaker.0 && stronger.1 >= weaker.1;

@@ -25,6 +25,8 @@ use policy_core::scheduler::model::Model;
 pub enum Scope {
     /// Further plans may follow.
     Transition,
+    /// Planning has come to rest, but a change is postponed. So only colocations may have yet to be established.
+    Postponed,
     /// Planning has come to rest, so colocations and the `no-quorum-policy` have to hold, too.
     Rest,
 }
@@ -47,8 +49,8 @@ pub fn check(cib: &Document, graph: &CompactGraph, options: &Options, scope: Sco
     limits::check(&execution, &mut found);
     orderings::check(&execution, &mut found);
     routes::check(&execution, &mut found);
-    if scope == Scope::Rest {
-        outcome::check(&execution, &mut found);
+    if scope != Scope::Transition {
+        outcome::check(&execution, scope, &mut found);
     }
     found
 }

@@ -88,10 +88,46 @@ fn check_beginning(x: &Execution<'_>, ordering: &Ordering, dependent: &Copy, fou
     }
 }
 
+/// Whether an empty graph would cost a service: something has to end, to be recovered or to leave its node, or the graph
+/// leaves more copies of a service active, promoted or monitored than there are now.
+fn cannot_wait(x: &Execution<'_>) -> bool {
+    let m = x.m;
+    let is_monitored = |it: &Copy| {
+        let histories = m[it.node].histories.iter().filter(|&&h| m.text(m[h].id) == service(m, it.resource));
+        let mut entries = histories.flat_map(|&h| m[h].entries());
+        m[it.resource].ops().all(|op| m[op].interval_ms == 0) || entries.any(|entry| m[entry].interval_ms > 0)
+    };
+    let needs_recovery = |it: &Copy| {
+        let r = &m[it.resource];
+        let is_broken = r.is(ResourceFlags::FAILED) || r.active.len() > 1 || !r.dangling.is_empty();
+        let is_leaving = m[x.host(it.node, false)].is(NodeFlags::SHUTDOWN);
+        let is_alone = || !x.copies.values().flatten().any(|other| other.node == it.node && is_fixed(x, other));
+        it.initial
+            && !is_fixed(x, it)
+            && (is_broken || r.partial_target.is_some() || !x.is_reachable(it.node) || (is_leaving && is_alone()))
+    };
+    let gain = |it: &Copy| {
+        let is_lost = it.initial && !it.ends.iter().all(|&end| x.is_probe(end)) && is_monitored(it);
+        i32::from(!it.begins.is_empty()) - i32::from(is_lost)
+    };
+    let mut revoked = without_ticket(m, |_| true).into_iter().flat_map(|it| m.leaves(it.0));
+    revoked.any(|r| !m[r].active.is_empty())
+        || x.copies.values().any(|all| all.iter().any(needs_recovery) || all.iter().map(gain).sum::<i32>() > 0)
+}
+
+fn is_fixed(x: &Execution<'_>, copy: &Copy) -> bool {
+    let it = &x.m[copy.resource];
+    !it.is(ResourceFlags::MANAGED) || it.is(ResourceFlags::BLOCKED)
+}
+
 fn check_end(x: &Execution<'_>, ordering: &Ordering, dependent: &Copy, found: &mut Vec<String>) {
     let m = x.m;
     // A guest is fenced by a stop.
     if m[dependent.node].is_guest() && !x.is_reachable(dependent.node) {
+        return;
+    }
+    // The ordering of an unmanaged or blocked dependent is kept only while waiting costs no service.
+    if is_fixed(x, dependent) && (m[dependent.node].unclean() || cannot_wait(x)) {
         return;
     }
     // The fencing of its node is no stop of a held copy, and nothing is ordered after it for that copy.

@@ -1,5 +1,6 @@
 //! The state in which planning comes to rest: mandatory colocations hold, and so do tickets and the `no-quorum-policy`.
 
+use crate::Scope;
 use crate::constraints::{Side, colocations, instances, orderings, without_ticket};
 use crate::execution::{Copy, Execution, service};
 use policy_core::scheduler::model::{QuorumPolicy, ResourceFlags, ResourceIx, Role};
@@ -28,7 +29,7 @@ pub(crate) fn is_held(x: &Execution<'_>, copy: &Copy, beyond_group: bool) -> boo
     held.contains(service(m, copy.resource))
 }
 
-pub(crate) fn check(x: &Execution<'_>, found: &mut Vec<String>) {
+pub(crate) fn check(x: &Execution<'_>, scope: Scope, found: &mut Vec<String>) {
     let m = x.m;
     let can_stop = |copy: &Copy| {
         m[copy.resource].is(ResourceFlags::MANAGED) && x.is_reachable(copy.node) && !is_held(x, copy, m.quorate)
@@ -40,7 +41,7 @@ pub(crate) fn check(x: &Execution<'_>, found: &mut Vec<String>) {
         }
     }
     if m.quorate || m.options.no_quorum_policy == QuorumPolicy::Ignore {
-        for (dependent, primary, together) in colocations(m) {
+        for (dependent, primary, together) in colocations(m).into_iter().filter(|_| scope == Scope::Rest) {
             let leader = |members: &Vec<ResourceIx>| if together { members.last() } else { members.first() }.copied();
             let leaders: Vec<_> = instances(m, primary).iter().filter_map(leader).collect();
             let taken: Vec<_> =

@@ -101,7 +101,6 @@ impl Model {
         }
         super::strict::read_revisions(self);
         actions::find_guests_without_key(self);
-        planner::freeze(self);
         super::strict::fence_unfinished_stops(self);
         super::strict::fence_required(self);
         super::survivors::exclude_fenced_nodes(self);

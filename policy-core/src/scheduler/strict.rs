@@ -143,6 +143,6 @@ pub(super) fn read_revisions(m: &mut Model) {
     let named =
         |ids: &BTreeSet<String>| Vec::from_iter(ids.iter().filter_map(|id| m.resource(id.as_str()))).into_iter();
     let restarted = named(&m.strict.without_migration).map(Revision::WithoutMigration);
-    let idle = named(&m.strict.not_starting).map(|r| Revision::SpareDependents(r, Level::Active));
+    let idle = named(&m.strict.not_starting).map(|r| Revision::SkipRestart(r, Level::Active));
     m.strict.revisions.extend(restarted.chain(idle).map(|revision| (revision, String::new())));
 }

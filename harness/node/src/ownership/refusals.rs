@@ -12,7 +12,7 @@ use cib_core::xml::Document;
 use harness_ownership::{Name, Refusal};
 use policy_core::coordinator::attributes::Request;
 use policy_core::coordinator::controller::Operation;
-use policy_core::display::report::{HANDOVER, REFUSED};
+use policy_core::display::report::{REFUSED, WAITING};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -30,8 +30,8 @@ pub(super) struct Refusals {
     next_review: Option<Duration>,
     /// When this node last refused an operation of a resource, and whether an attribute says why.
     resources: BTreeMap<String, (Duration, bool)>,
-    /// Why the last plan of this coordinator makes a resource wait for the disk or address of another ([OW-12.2]).
-    handovers: BTreeMap<String, String>,
+    /// Why the last plan of this coordinator makes a resource wait for an administrator.
+    waiting: BTreeMap<String, String>,
 }
 
 impl Refusals {
@@ -106,11 +106,11 @@ impl Ownership {
         }
     }
 
-    /// Shows those reasons in attributes. The tools plan without the record, and cannot find them.
+    /// Shows in attributes why resources wait. The status makes no plan, and the other tools plan without the record.
     pub(crate) fn show_handovers(&mut self, cx: &Context<'_>, reasons: &BTreeMap<String, String>) {
-        let before = std::mem::replace(&mut self.refusals.handovers, reasons.clone());
+        let before = std::mem::replace(&mut self.refusals.waiting, reasons.clone());
         for resource in before.keys().chain(reasons.keys()).filter(|it| before.get(*it) != reasons.get(*it)) {
-            let (name, text) = (format!("{HANDOVER}{resource}"), reasons.get(resource).map(String::as_str));
+            let (name, text) = (format!("{WAITING}{resource}"), reasons.get(resource).map(String::as_str));
             self.outbox.push(Output::Attribute(Request::update(&name, text, &cx.config.name)));
         }
     }

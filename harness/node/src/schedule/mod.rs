@@ -41,8 +41,8 @@ pub struct Plan {
     /// The nodes that it fences, each with the cause.
     pub(crate) fencings: Vec<(String, String)>,
     pub(crate) reprobes: Reprobes,
-    /// The resources that wait for the disk or address of another, each with the reason.
-    pub(crate) handovers: BTreeMap<String, String>,
+    /// The resources that wait for an administrator, each with the reason.
+    pub waiting: BTreeMap<String, String>,
     /// The nodes and fence devices, to find the nodes that cannot be fenced.
     pub(crate) devices: unfenceable::State,
     /// Whether its shutdowns are left to a later plan.
@@ -87,7 +87,7 @@ pub(crate) fn plan(
         None => prepare_and_plan(stored, request, &context, options).map(|it| (it.0, it.1, Departure::default()))?,
     };
     let (reprobes, fencings, shutdowns) = (plan.reprobes(), plan.fencing_causes(), plan.blocked_shutdowns());
-    let TransitionPlan { mut model, mut graph, blocked, handovers, .. } = plan;
+    let TransitionPlan { mut model, mut graph, blocked, waiting, .. } = plan;
     graph.header.transition_id = request.transition;
     record_context(&mut input, &context);
     // Other warnings do not count: Pacemaker, too, keeps a plain `pe-input` when it warns that it may not fence unseen
@@ -112,7 +112,7 @@ pub(crate) fn plan(
         clock: options.clock,
         series,
         reprobes,
-        handovers,
+        waiting,
         fencings,
         devices,
         complaints: wrong.map(|message| message.text).chain(blocked).chain(shutdowns).chain(advice).collect(),

@@ -151,7 +151,11 @@ impl Run {
             println!("{}", Vec::from_iter(order.iter().map(|it| describe(it))).join(", "));
             self.blocked.iter().for_each(|reason| println!("    {reason}"));
         }
-        let scope = if is_at_rest { Scope::Rest } else { Scope::Transition };
+        let scope = match () {
+            () if !is_at_rest => Scope::Transition,
+            () if self.blocked.iter().any(|it| it.starts_with("changes of ")) => Scope::Postponed,
+            () => Scope::Rest,
+        };
         let violations = check(&self.cluster.cib, &graph, &self.cluster.options(), scope);
         if let Some(violation) = violations.into_iter().find(|it| !(self.ignores_probes && it.starts_with("probe:"))) {
             return Err(violation);

@@ -64,8 +64,11 @@ fn violation(plan: &Plan) -> Option<String> {
     let Plan { input, graph, utc_offset, .. } = plan;
     let has_pending = || input.descendants(input.root()).any(|entry| input.attr(entry, "op-status") == Some("-1"));
     let is_empty = graph.steps.iter().all(|step| step.action.element.kind == ElementKind::Pseudo);
-    let scope =
-        if is_empty && plan.context.unfinished.is_empty() && !has_pending() { Scope::Rest } else { Scope::Transition };
+    let scope = match () {
+        () if !is_empty || !plan.context.unfinished.is_empty() || has_pending() => Scope::Transition,
+        () if plan.waiting.is_empty() => Scope::Rest,
+        () => Scope::Postponed,
+    };
     check(input, graph, &Options { utc_offset: *utc_offset, ..Options::default() }, scope).into_iter().next()
 }
 

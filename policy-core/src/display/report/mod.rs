@@ -36,7 +36,7 @@ pub use scope::Scope;
 pub use single::{resource_line, resource_list, resource_status};
 pub use text::{Chunk, Report, printable};
 pub use warnings::{
-    BAD_PATH, CONFIGURATION_DIFFERS, DISK_FAILURE, ENABLED_UNITS, EXCLUDED, HANDOVER, WATCHDOG_INEFFECTIVE, handover,
+    BAD_PATH, CONFIGURATION_DIFFERS, DISK_FAILURE, ENABLED_UNITS, EXCLUDED, WAITING, WATCHDOG_INEFFECTIVE, why_waiting,
 };
 pub use why::{Explanation, Outcome, REFUSED, why};
 

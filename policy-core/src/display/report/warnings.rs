@@ -29,16 +29,16 @@ pub const WATCHDOG_INEFFECTIVE: &str = "watchdog-ineffective";
 #[doc(hidden)]
 pub const ENABLED_UNITS: &str = "enabled-units";
 
-/// The prefix of the attribute in which the coordinator says why a resource waits for the disk or address of another
-/// ([OW-12.2]). The name of the resource follows it.
+/// The prefix of the attribute in which the coordinator says why a resource
+/// [waits](crate::TransitionPlan::waiting). The name of the resource follows it.
 #[doc(hidden)]
-pub const HANDOVER: &str = "handover-";
+pub const WAITING: &str = "waiting-";
 
 /// The text of that attribute for a primitive.
 #[doc(hidden)]
 #[must_use]
-pub fn handover(m: &Model, r: ResourceIx) -> Option<&str> {
-    let name = format!("{HANDOVER}{}", m.text(m.history_name(r)));
+pub fn why_waiting(m: &Model, r: ResourceIx) -> Option<&str> {
+    let name = format!("{WAITING}{}", m.text(m.history_name(r)));
     m.nodes_in_order().filter(|&n| m[n].online()).find_map(|n| m.attribute(n, name.as_str()))
 }
 
@@ -55,8 +55,8 @@ pub(super) fn sections(m: &Model, view: View<'_>, printed: &mut bool, report: &m
     report.section("Enabled Units", units, printed);
 
     let attributes = online().flat_map(|n| m[n].attributes.iter());
-    let handovers = attributes.filter(|it| m.text(it.0).starts_with(HANDOVER)).map(|it| m.text(it.1));
-    report.section("Waiting Resources", BTreeSet::from_iter(handovers), printed);
+    let waiting = attributes.filter(|it| m.text(it.0).starts_with(WAITING)).map(|it| m.text(it.1));
+    report.section("Waiting Resources", BTreeSet::from_iter(waiting), printed);
 
     let discarded = |n| {
         let (node, files) = (m.node_name(n), m.attribute(n, DISCARDED)?);

@@ -178,11 +178,14 @@ impl Explanation {
         let is_covered = |node: &NodeIx| depends_on_nodes && only.is_none_or(|one| one == *node);
         let others = m.nodes_in_order().filter(|&node| Some(node) != m[r].assigned_node());
         let name = |node| m.node_name(node).to_owned();
-        let handover = super::handover(m, r).map(|text| Cause::Verbatim { text: text.to_owned(), resource: None });
+        let outcome = Outcome::of(m, r);
+        let skipped = m.skipped_restart(r).map(|reason| format!("its restart waits: {reason}"));
+        let waits = skipped.or(super::why_waiting(m, r).filter(|_| outcome.cause().is_none()).map(str::to_owned));
+        let waits = waits.map(|text| Cause::Verbatim { text, resource: None });
         Explanation {
             resource: m.id(r).to_owned(),
-            outcome: Outcome::of(m, r),
-            notes: stopped.into_iter().chain(refusals(m, r)).chain(handover).collect(),
+            outcome,
+            notes: stopped.into_iter().chain(refusals(m, r)).chain(waits).collect(),
             chosen: m[r].assigned_node().filter(is_covered).map(|node| (name(node), choice(m, r, node))),
             rejected: others.filter(is_covered).map(|node| (name(node), rejection(m, r, node))).collect(),
         }
@@ -213,9 +216,6 @@ fn refusals(m: &Model, r: ResourceIx) -> Vec<Cause> {
 }
 
 fn unmanaged(m: &Model, r: ResourceIx) -> Cause {
-    if let Some(text) = m.revised_freeze(r).cloned() {
-        return Cause::Verbatim { text, resource: None };
-    }
     match () {
         () if m[r].is(ResourceFlags::BLOCKED) => Cause::Blocked,
         () if m[r].is(ResourceFlags::MAINTENANCE) => Cause::Maintenance,

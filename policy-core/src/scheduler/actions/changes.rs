@@ -57,6 +57,9 @@ fn check_resource(m: &mut Model, r: ResourceIx, node: NodeIx, history: HistoryIx
         return;
     }
     let active = m[r].active.contains(&node);
+    if active && m.skipped_restart(r).is_some() {
+        return;
+    }
     if agent_changed(m, r, node, history, active) {
         clean_up(m, r, node);
     }

@@ -484,7 +484,7 @@ impl<'m> Propagation<'m> {
         if has(self, Kinds::SHOWS_FIRST) && !ft.has(ActionFlags::OPTIONAL) {
             self.m[f].flags.insert(ActionFlags::ALWAYS_IN_GRAPH);
         }
-        // R10: an impossible stop blocks the actions that depend on it.
+        // R10: an impossible stop blocks the actions that depend on it. But nothing outlasts its ticket or quorum.
         let implying = Kinds::FIRST_IMPLIES_THEN | Kinds::THEN_IMPLIES_FIRST | Kinds::RESTART;
         if self.m[t].before[at].kinds.any(implying)
             && self.m[f].task == Task::Stop
@@ -493,19 +493,12 @@ impl<'m> Propagation<'m> {
             && self.m[r].flags.has(ResourceFlags::BLOCKED)
             && !self.m[r].flags.has(ResourceFlags::MANAGED)
             && self.m[t].runnable()
-            && !then.is_some_and(|then| self.is_left_to_planner(r, then))
+            && !then.is_some_and(|then| self.m.strict.enabled && must_end_despite(self.m, then, r))
         {
             self.clear_flag(t, ActionFlags::RUNNABLE);
             changed.then = true;
         }
         changed
-    }
-
-    /// Whether the planner decides if a resource goes down under a blocked one. Here, the instances of a clone would
-    /// stop all the same while none could start, and a resource would outlast its ticket or quorum.
-    fn is_left_to_planner(&self, blocked: ResourceIx, r: ResourceIx) -> bool {
-        let m = &*self.m;
-        m.strict.enabled && (m[r].kind() >= Kind::Clone || must_end_despite(m, r, blocked))
     }
 
     /// Applies one kind to a resource, depending on its variant `[OR-7.4]` `[CL-12]`.

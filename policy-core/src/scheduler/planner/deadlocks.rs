@@ -36,12 +36,14 @@ fn is_dispensable(m: &Model, missing: ActionIx, a: ActionIx) -> bool {
     is_lost || !(m[r].is_primitive() || (is_apart && m.leaves(r).iter().any(is_unmanaged)))
 }
 
-/// Frees the steps that can or must go on from inputs that will never run.
-pub(super) fn bypass_missing_inputs(m: &Model, graph: &mut CompactGraph) {
+/// Frees the steps that can or must go on from inputs that will never run. Those of `in_use` keep waiting.
+pub(super) fn bypass_missing_inputs(m: &Model, graph: &mut CompactGraph, in_use: &BTreeSet<ResourceIx>) {
     if graph.others.is_empty() {
         return;
     }
-    bypass(m, graph, |a| is_planned(m, a), |input, a| is_dispensable(m, input, a));
+    let is_in_use =
+        |a: ActionIx| m[a].resource.is_some_and(|r| goes_down(m, a) && in_use.contains(&m.top_with_bundle(r)));
+    bypass(m, graph, |a| is_planned(m, a), |input, a| is_dispensable(m, input, a) && !is_in_use(a));
     // What must end waits for other resources only if those can go down. That shows in the graph without such waits.
     let is_optional = |input: ActionIx, a: ActionIx| {
         let Some((other, r)) = m[input].resource.zip(m[a].resource) else { return false };
@@ -158,7 +160,7 @@ impl Safeguards {
                     (Some("on"), Some(node)) => format!("the unfencing of {}", node.name),
                     _ => step.action.element.key.clone(),
                 };
-                self.reasons.push(format!("{name} is blocked: {reason}"));
+                self.reasons.push((Some(action_of(step)), format!("{name} is blocked: {reason}")));
             }
         }
         if self.blocked.is_empty() {

@@ -2,7 +2,7 @@
 //!
 //! The scheduler passes flags between pseudo-actions, which misses cases. These rules look at the primitives.
 
-use super::blocked::{followers, is_fixed, is_held};
+use super::blocked::is_fixed;
 use super::presence::{
     Level, Presence, awaits_connection, host, instances, is_planned, is_reachable, members, presences,
 };
@@ -30,16 +30,24 @@ pub(crate) struct Dependency {
 }
 
 pub(in crate::scheduler) fn dependencies(m: &Model) -> Vec<Dependency> {
+    // With `clone-min`, instances are ordered before a pseudo-action. The dependent needs at least one of them.
+    let counted = m.orders.iter().filter(|it| it.kinds.has(Kinds::MIN_RUNNABLE)).filter_map(|it| {
+        let clone = m[it.first.resource?].parent.filter(|&r| m[r].kind() == Kind::Clone)?;
+        Some((it.then.action?, (clone, Level::begun_by(it.first.key)?)))
+    });
+    let counted = BTreeMap::from_iter(counted);
     let of = |order: &Order| {
         let kinds = order.kinds.without(Kinds::ORDERED);
         let symmetric = kinds == Kinds::FIRST_IMPLIES_THEN | Kinds::BLOCKS;
         (symmetric || kinds == Kinds::ASYMMETRIC).then_some(())?;
-        let first = (order.first.resource?, Level::begun_by(order.first.key)?);
+        let by_minimum = order.first.action.and_then(|gate| counted.get(&gate).copied());
+        let first = by_minimum.or_else(|| order.first.resource.zip(Level::begun_by(order.first.key)))?;
         let then = (order.then.resource?, Level::begun_by(order.then.key)?);
         let is_within = |outer, inner: ResourceIx| m.is_ancestor(outer, inner) || m[inner].launcher == Some(outer);
         let is_possible = first.1 == Level::Active || m.leaves(first.0).iter().any(|&r| is_promotable(m, r));
         (is_possible && !is_within(first.0, then.0) && !is_within(then.0, first.0)).then_some(())?;
-        let is_local = [first.0, then.0].iter().all(|&r| m[r].kind() >= Kind::Clone) && is_interleaved(m, then.0);
+        let are_cloned = [first.0, then.0].iter().all(|&r| m[r].kind() >= Kind::Clone);
+        let is_local = are_cloned && by_minimum.is_none() && is_interleaved(m, then.0);
         Some(Dependency { first, then, symmetric, is_local, is_by_colocation: false })
     };
     // A dependent that is colocated with a clone also needs the instance on its own node.
@@ -61,22 +69,22 @@ pub(super) fn is_promotable(m: &Model, r: ResourceIx) -> bool {
 
 /// What the instances of a prerequisite offer to a dependent.
 #[derive(Default)]
-pub(super) struct Support {
+struct Support {
     /// Whether one of them has the role throughout the plan.
-    pub(super) is_steady: bool,
+    is_steady: bool,
     /// Whether one of them, or a part of it, has the role now.
     is_present: bool,
     /// The actions that end one which has it now.
     ends: Vec<ActionIx>,
     /// The actions after which one has it.
-    pub(super) begins: Option<Vec<ActionIx>>,
+    begins: Option<Vec<ActionIx>>,
     /// The beginnings in groups that stay incomplete, as for lack of capacity. Their clone does not wait for those.
-    pub(super) partial: Vec<ActionIx>,
+    partial: Vec<ActionIx>,
 }
 
 impl Support {
     /// Adds an instance, as far as it is on `node`, or on any.
-    pub(super) fn add(&mut self, m: &Model, instance: ResourceIx, level: Level, node: Option<NodeIx>) {
+    fn add(&mut self, m: &Model, instance: ResourceIx, level: Level, node: Option<NodeIx>) {
         let (mut ends, mut begins, mut is_steady, mut is_complete) = (Some(Vec::new()), Vec::new(), true, true);
         let is_there = |it: &Presence, after| node.is_none_or(|node| host(m, it.node, after) == node);
         for &member in members(m, &instance) {
@@ -145,17 +153,6 @@ impl Dependency {
             && m.leaves(self.first.0).iter().all(is_known)
     }
 
-    /// A blocked or unmanaged dependent cannot follow a prerequisite that it is colocated with, so it needs the one on
-    /// its node. That is also the one to keep if `all` would end: its node has to stay anyway.
-    fn support_beside_blocked(&self, m: &Model, dependent: &Presence, all: &Support) -> Option<Support> {
-        let ((first, level), mut support) = (self.first, Support::default());
-        let is_follower = || followers(m, first).any(|r| r == dependent.resource);
-        (is_fixed(m, dependent.resource) && (!all.is_steady || is_follower())).then_some(())?;
-        let node = Some(host(m, dependent.node, false));
-        instances(m, first, level).into_iter().for_each(|instance| support.add(m, instance, level, node));
-        Some(support).filter(|it| !it.ends.is_empty())
-    }
-
     /// The support on each node if it is local, or else under the key `None`.
     fn supports(&self, m: &Model) -> BTreeMap<Option<NodeIx>, Support> {
         let (mut supports, (first, level)) = (BTreeMap::<_, Support>::new(), self.first);
@@ -189,15 +186,13 @@ impl Safeguards {
                     let support = |after| supports.get(&is_local.then(|| host(m, it.node, after))).unwrap_or(&nothing);
                     self.begin_after(m, dependency, &it, support(true));
                     if dependency.symmetric && it.before {
-                        let beside = dependency.support_beside_blocked(m, &it, support(false));
-                        self.end_before(m, dependency, &it, beside.as_ref().unwrap_or(support(false)));
+                        self.end_before(m, dependency, &it, support(false));
                     }
                 }
             }
         }
         changing.iter().for_each(|&top| self.order_members_by_node(m, top));
         self.keep_failures(m);
-        self.freeze_companions(m);
     }
 
     /// After an interrupted migration, the members of an anonymous group on one node can count for different instances.
@@ -217,7 +212,7 @@ impl Safeguards {
         }
     }
 
-    pub(super) fn begin_after_all(&mut self, m: &Model, firsts: &[ActionIx], dependent: ResourceIx, begin: ActionIx) {
+    fn begin_after_all(&mut self, m: &Model, firsts: &[ActionIx], dependent: ResourceIx, begin: ActionIx) {
         // A guest's resources cannot be prerequisites of its launcher [OR-6.6].
         let is_outside = |&&a: &&ActionIx| m[a].node.and_then(|node| launcher(m, node)) != Some(dependent);
         firsts.iter().filter(is_outside).for_each(|&a| self.order(a, begin));
@@ -245,8 +240,7 @@ impl Safeguards {
     fn end_before(&mut self, m: &Model, dependency: &Dependency, it: &Presence, support: &Support) {
         let (dependent, is_local) = (it.resource, dependency.is_local);
         let may_stay = is_local && dependency.first.1 == Level::Promoted && support.begins.is_none();
-        let state = if is_fixed(m, dependent) && !is_held(m, dependent) { "unmanaged" } else { "still active" };
-        let reason = || format!("{} depends on it, and is {state} on {}", m.id(dependent), m.node_name(it.node));
+        let reason = || format!("{} depends on it, and is still active on {}", m.id(dependent), m.node_name(it.node));
         // A ticket may have ended the prerequisite while this one was blocked. The scheduler would leave it promoted.
         let is_gone = !support.is_steady && support.begins.is_none() && !may_stay;
         let lacks_ticket = || m.strict.without_ticket.contains(&dependent) && m[dependent].is(ResourceFlags::MANAGED);
@@ -268,8 +262,15 @@ impl Safeguards {
                 None if !is_fixed(m, dependent) && is_reachable(m, it.node) && !m.is_revised(restart) => {
                     self.revise(restart, end, reason());
                 }
-                None if is_urgent(m, first, node, it.node) => {}
-                None => self.revise(Revision::Freeze(first), end, reason()),
+                None => {
+                    let can_wait = !is_urgent(m, first, node, it.node);
+                    self.in_use.extend(can_wait.then(|| m.top_with_bundle(first)));
+                    if is_fixed(m, dependent) {
+                        self.conflicts.insert(first, dependent);
+                    } else if can_wait {
+                        self.blocked.insert(end, reason());
+                    }
+                }
             }
         }
     }

@@ -40,11 +40,8 @@ pub(super) fn waiting(m: &Model, blocked: &BTreeMap<ActionIx, String>) -> BTreeM
     let holders = m.strict.outdated.iter().filter_map(|it| Some((holder(m, it)?, &it.holding.identifiers)));
     let reasons: BTreeSet<String> =
         holders.flat_map(|((old, node), all)| all.iter().map(move |it| explain(m, old, node, it.name()))).collect();
-    let frozen = m.strict.revisions.iter().filter_map(|(revision, reason)| match *revision {
-        Revision::Freeze(r) => Some((r, reason)),
-        _ => None,
-    });
-    let all = blocked.iter().filter_map(|(&a, reason)| Some((m[a].resource?, reason))).chain(frozen);
+    let skipped = primitives(m).filter_map(|r| Some((r, m.skipped_restart(r)?)));
+    let all = blocked.iter().filter_map(|(&a, reason)| Some((m[a].resource?, reason))).chain(skipped);
     let named = all.filter(|it| reasons.contains(it.1)).map(|(r, reason)| (m.text(m.history_name(r)), reason));
     named.map(|(name, reason)| (name.to_owned(), format!("{name} waits, because {reason}"))).collect()
 }
@@ -69,7 +66,9 @@ impl Safeguards {
                 // A probe that finds it leads to another plan.
                 let end = if m[old].active.contains(&node) { Task::Stop } else { Task::Monitor };
                 if let Some(end) = planned(m, old, end, Some(node)) {
-                    self.order(end, a);
+                    let may_stay =
+                        m[end].task == Task::Monitor && task == Task::Start && can_skip_restart(m, graph, new);
+                    self.order(end, planned(m, new, Task::Stop, None).filter(|_| may_stay).unwrap_or(a));
                     continue;
                 }
                 let reason = explain(m, old, node, name);
@@ -78,7 +77,7 @@ impl Safeguards {
                     // does not show the change.
                     self.revise(Revision::Restart(old, Level::Active), a, reason);
                 } else if task == Task::Start && can_skip_restart(m, graph, new) {
-                    self.revise(Revision::Freeze(new), a, reason);
+                    self.revise(Revision::SkipRestart(new, Level::Active), a, reason);
                 } else {
                     self.blocked.insert(a, reason);
                 }

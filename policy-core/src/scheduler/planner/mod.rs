@@ -1,9 +1,9 @@
 //! The planner: Pacemaker's plan, corrected where it is unsafe, cannot finish or would be undone.
 //!
-//! It runs the scheduler, and checks the graph against the rules in `dependencies`, `minimums`, `limits`,
-//! `deadlocks`, `colocations` and `safeguards`. A rule adds an ordering, blocks an action, or asks for a *revision*,
-//! with which the scheduler runs again. Then `settling` looks at the plans that would follow, and `withhold` leaves out
-//! what depends on unfinished actions.
+//! It runs the scheduler, and checks the graph against the rules in `dependencies`, `limits`, `deadlocks`,
+//! `colocations` and `safeguards`. A rule adds an ordering, blocks an action, or asks for a *revision*, with which the
+//! scheduler runs again. Then `settling` looks at the plans that would follow, `postponement` lets changes wait for
+//! unmanaged dependents, and `withhold` leaves out what depends on unfinished actions.
 
 mod balancing;
 mod blocked;
@@ -15,8 +15,9 @@ mod guests;
 mod handovers;
 mod limits;
 mod migrations;
-mod minimums;
 mod orderings;
+mod outstanding;
+mod postponement;
 mod prerequisites;
 mod presence;
 mod probes;
@@ -26,7 +27,6 @@ pub(crate) mod reprobes;
 mod revisions;
 mod safeguards;
 mod settling;
-mod staying;
 mod surplus;
 mod unprobed;
 mod urgency;
@@ -37,11 +37,9 @@ pub(crate) use orderings::correct_orderings;
 pub(super) use prerequisites::keep_prerequisites_outside;
 pub(crate) use presence::Level;
 pub(crate) use revisions::Revision;
-pub(super) use revisions::{Revisions, freeze, revise_actions};
+pub(super) use revisions::{Revisions, revise_actions};
 pub(super) use urgency::{must_end_despite, without_ticket};
 pub(crate) use withhold::pending_actions;
-
-mod outstanding;
 
 use super::graph::{Action, CompactGraph};
 use super::model::{ActionKey, Document, Model, ResourceIx, Role};
@@ -83,9 +81,9 @@ pub struct TransitionPlan {
     pub blocked: Vec<String>,
     /// The actions that are under way according to the status, such as `db_start_0 on n1`.
     pub pending: Vec<String>,
-    /// The resources that wait for the disk or address of an instance that cannot be stopped, each with the reason.
-    #[doc(hidden)]
-    pub handovers: std::collections::BTreeMap<String, String>,
+    /// The resources that wait for an administrator, each with the reason: for a dependent that is unmanaged or blocked,
+    /// or for the disk or address of an instance that cannot be stopped.
+    pub waiting: std::collections::BTreeMap<String, String>,
     /// The cycles of orderings whose actions are blocked. Each action waits for the next, and the last for the first.
     pub(crate) cycles: Vec<Vec<Action>>,
 }
@@ -191,16 +189,21 @@ fn will_be_promoted(m: &Model, r: ResourceIx) -> bool {
 impl Draft {
     fn finish(self, unfinished: &[Action]) -> TransitionPlan {
         let Draft { mut model, mut graph, mut safeguards } = self;
+        safeguards.postpone(&model, &mut graph);
+        if !safeguards.postponed.is_empty() {
+            safeguards.skip_needless_reprobes(&mut model, &graph);
+        }
         safeguards.withhold(&model, &graph, unfinished);
         safeguards.apply(&mut graph);
         graph.header.recheck_by = model.next_expiry();
-        let Safeguards { blocked, mut reasons, pending, cycles, .. } = safeguards;
-        let handovers = handovers::waiting(&model, &blocked);
+        let Safeguards { blocked, reasons, postponed, pending, cycles, .. } = safeguards;
+        let mut reasons = Vec::from_iter(reasons.into_iter().map(|it| it.1).chain(postponed.values().cloned()));
+        let waiting = handovers::waiting(&model, &blocked).into_iter().chain(postponed).collect();
         blocked.iter().for_each(|(&a, reason)| revisions::block(&mut model, a, reason));
         for (&revision, reason) in &model.strict.revisions {
             let name = match revision {
                 Revision::Hold(r, level) => ActionKey::of(level.tasks()[0]).text(model.id(r), &model.symbols),
-                Revision::Freeze(r) => format!("any change of {}", model.id(r)),
+                Revision::SkipRestart(r, _) if model[r].is_primitive() => format!("the restart of {}", model.id(r)),
                 Revision::Ban(r, Level::Promoted, node) if !will_be_promoted(&model, r) => {
                     format!("the promotion of {} on {}", model.id(r), model.node_name(node))
                 }
@@ -209,6 +212,6 @@ impl Draft {
             reasons.push(format!("{name} is blocked: {reason}"));
         }
         reasons.extend(urgency::left_without_ticket(&model));
-        TransitionPlan { model, graph, blocked: reasons, pending, handovers, cycles }
+        TransitionPlan { model, graph, blocked: reasons, pending, waiting, cycles }
     }
 }

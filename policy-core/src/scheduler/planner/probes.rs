@@ -1,6 +1,5 @@
 //! Actions that wait for probes, because an unexpected result aborts the transition.
 
-use super::blocked::{followers, frozen};
 use super::guests::probed;
 use super::presence::{action_of, action_with_id, planned, primitives};
 use super::reprobes::REPROBE;
@@ -97,27 +96,6 @@ impl Safeguards {
         self.order_after(m, &delayed, &ends, dependents, |_| false);
         self.order_after(m, &probes, &healthy_ends, prerequisites(m), has_members);
         self.order_after_influences(m, &probes, &healthy_ends);
-    }
-
-    /// The follower of a frozen primitive may be stopped only because something that it needs has yet to be probed.
-    pub(super) fn stop_followers_after_probes(&mut self, m: &Model, graph: &CompactGraph) {
-        let followers = BTreeSet::from_iter(frozen(m).flat_map(|r| followers(m, r)));
-        if followers.is_empty() {
-            return;
-        }
-        let immediate = graph.steps.iter().filter(|step| probed(step).is_some() && step.inputs.is_empty());
-        let immediate = BTreeSet::from_iter(immediate.map(action_of));
-        let [mut probes, mut ends] = [(); 2].map(|()| ByResource::new());
-        for (step, a) in graph.steps.iter().map(|step| (step, action_of(step))) {
-            let Some(r) = m[a].resource.filter(|_| !m[a].pseudo() && !self.blocked.contains_key(&a)) else { continue };
-            // Any other input could itself wait for the stop.
-            if probed(step).is_some() && step.inputs.iter().all(|&it| immediate.contains(&action_with_id(it))) {
-                probes.entry(m.top_with_bundle(r)).or_default().push(a);
-            } else if matches!(m[a].task, Task::Stop | Task::Demote) && followers.contains(&r) && !must_end(m, r) {
-                ends.entry(m.top_with_bundle(r)).or_default().push(a);
-            }
-        }
-        self.order_after(m, &probes, &ends, prerequisites(m), |_| false);
     }
 
     /// Orders actions after the probes of the resources that `edges` lead to, directly or not, and perhaps after their

@@ -2,7 +2,7 @@
 //! which of its parameters identify a service.
 
 use super::guests::probed;
-use super::presence::{action_of, is_planned, planned, primitives};
+use super::presence::{Level, action_of, is_planned, planned, primitives};
 use super::revisions::Revision;
 use super::safeguards::Safeguards;
 use crate::coordinator::controller::op_digest;
@@ -82,7 +82,7 @@ impl Safeguards {
                 cib_core::quoting::shell(name)
             );
             if m[a].task == Task::Start && can_skip_restart(m, graph, new) {
-                self.revise(Revision::Freeze(new), a, format!("with its new parameters {reason}"));
+                self.revise(Revision::SkipRestart(new, Level::Active), a, format!("with its new parameters {reason}"));
             } else {
                 self.blocked.insert(a, reason);
             }

@@ -5,10 +5,12 @@
 //! there although its state is known.
 
 use super::TransitionPlan;
-use super::presence::{is_planned, primitives};
+use super::presence::{action_of, is_planned, primitives};
+use super::safeguards::Safeguards;
 use crate::scheduler::actions::{histories, is_discoverable, set_meta};
+use crate::scheduler::graph::CompactGraph;
 use crate::scheduler::model::{
-    ActionIx, Document, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role, Task, base_name,
+    ActionFlags, ActionIx, Document, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role, Task, base_name,
 };
 use crate::scheduler::survivors::instances;
 use std::collections::{BTreeMap, BTreeSet};
@@ -153,6 +155,22 @@ pub(crate) fn note_probe(m: &mut Model, probe: ActionIx, r: ResourceIx, node: No
     let (node, name) = (m.text(m[node].id).to_owned(), name(m, r).to_owned());
     set_meta(m, probe, REPROBE, &name);
     m.strict.reprobes.planned.entry(node).or_default().insert(name);
+}
+
+impl Safeguards {
+    /// A postponed action relies on no history. The probes for it would be repeated whenever the cluster is idle.
+    pub(super) fn skip_needless_reprobes(&mut self, m: &mut Model, graph: &CompactGraph) {
+        self.blocked.keys().for_each(|&a| m[a].flags.remove(ActionFlags::IN_GRAPH));
+        m.strict.reprobes.needs = Needs::default().with(m);
+        for a in graph.steps.iter().filter(|step| step.action.meta(IN_MAINTENANCE).is_some()).map(action_of) {
+            if let Some((r, node)) = m[a].resource.zip(m[a].node).filter(|&(r, node)| !is_due(m, r, node)) {
+                let (node, name) = (m.text(m[node].id).to_owned(), name(m, r).to_owned());
+                m.strict.reprobes.planned.entry(node).or_default().remove(&name);
+                self.skipped.insert(a.number());
+            }
+        }
+        m.strict.reprobes.planned.retain(|_, names| !names.is_empty());
+    }
 }
 
 impl TransitionPlan {

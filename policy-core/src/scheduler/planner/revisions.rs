@@ -7,7 +7,7 @@ use crate::scheduler::actions::first;
 use crate::scheduler::graph::CompactGraph;
 use crate::scheduler::model::{
     ActionFlags, ActionIx, ActionKey, Cause, Kind, Kinds, Model, NodeIx, Order, PlacementStrategy, ResourceFlags,
-    ResourceIx, Role, Score, Task,
+    ResourceIx, Role, Task,
 };
 use crate::scheduler::placement::fits;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,8 +16,6 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) enum Revision {
     /// The resource, and all within it, does not get this role on this node.
     Ban(ResourceIx, Level, NodeIx),
-    /// The primitive stays as it is, like an unmanaged one.
-    Freeze(ResourceIx),
     /// The primitive keeps its node, and its capacity there is taken before anything is placed.
     Reserve(ResourceIx),
     /// The failure of the primitive's monitor does not expire.
@@ -28,8 +26,9 @@ pub(crate) enum Revision {
     Restart(ResourceIx, Level),
     /// The start or promotion of the primitive is not runnable.
     Hold(ResourceIx, Level),
-    /// No instance of the clone or bundle begins this role, so it restarts nothing that is ordered after it.
-    SpareDependents(ResourceIx, Level),
+    /// The resource cannot begin this role, so it causes no restart: a clone or bundle none of what is ordered after
+    /// it, and a primitive none for its new parameters.
+    SkipRestart(ResourceIx, Level),
 }
 
 /// Revisions with their reasons. The reason is empty where nobody is shown one.
@@ -39,9 +38,9 @@ impl Revision {
     /// A new revision voids those of higher ranks, which have only answered actions that it may change.
     pub(super) fn rank(self) -> u8 {
         match self {
-            Revision::Ban(..) | Revision::Freeze(_) | Revision::Reserve(_) => 0,
+            Revision::Ban(..) | Revision::Reserve(_) => 0,
             Revision::KeepFailure(_) | Revision::WithoutMigration(_) => 0,
-            Revision::SpareDependents(..) | Revision::Hold(..) => 1,
+            Revision::SkipRestart(..) | Revision::Hold(..) => 1,
             Revision::Restart(..) => 2,
         }
     }
@@ -52,9 +51,9 @@ impl Model {
         self.strict.revisions.contains_key(&revision)
     }
 
-    /// Why a primitive stays as it is, if a revision says so.
-    pub(crate) fn revised_freeze(&self, r: ResourceIx) -> Option<&String> {
-        self.strict.revisions.get(&Revision::Freeze(r))
+    /// Why a primitive keeps running with its old parameters, if it does.
+    pub(crate) fn skipped_restart(&self, r: ResourceIx) -> Option<&String> {
+        self.strict.revisions.get(&Revision::SkipRestart(r, Level::Active))
     }
 
     /// Why a revision keeps a resource from having a role on a node, if one does.
@@ -75,8 +74,8 @@ impl Model {
             found.retain(|it, _| !matches!(it, Revision::Hold(..)));
         }
         // A clone may look idle only because its actions are blocked until another revision is made.
-        if found.keys().any(|it| !matches!(it, Revision::SpareDependents(..) | Revision::Hold(..))) {
-            found.retain(|it, _| !matches!(it, Revision::SpareDependents(..)));
+        if found.keys().any(|it| !matches!(it, Revision::SkipRestart(..) | Revision::Hold(..))) {
+            found.retain(|it, _| !matches!(it, Revision::SkipRestart(..)));
         }
         // Colocations are judged by the state that the plan ends in, so its actions have to be final.
         if found.is_empty() {
@@ -96,19 +95,7 @@ pub(super) fn block(m: &mut Model, a: ActionIx, reason: &str) {
     }
 }
 
-/// Applies [`Revision::Freeze`].
-pub(in crate::scheduler) fn freeze(m: &mut Model) {
-    for (revision, text) in m.strict.revisions.clone() {
-        if let Revision::Freeze(r) = revision {
-            let node = m.current_node(r);
-            m[r].flags.remove(ResourceFlags::MANAGED);
-            m.reason(r, node, Score::INFINITY, |_| Cause::Verbatim { text, resource: None });
-            m.adjust(r, node, Score::INFINITY);
-        }
-    }
-}
-
-/// Applies [`Revision::Hold`] and [`Revision::SpareDependents`], before the orderings pass their effects on.
+/// Applies [`Revision::Hold`] and [`Revision::SkipRestart`], before the orderings pass their effects on.
 pub(in crate::scheduler) fn revise_actions(m: &mut Model) {
     if m.strict.revisions.is_empty() {
         return;
@@ -125,9 +112,9 @@ pub(in crate::scheduler) fn revise_actions(m: &mut Model) {
         let (Some(first), Some(then)) = (order.first.resource, order.then.resource) else { continue };
         let is_spared = |level: Level| {
             level.tasks().map(|task| Some(ActionKey::of(task))).contains(&order.first.key)
-                && m.is_revised(Revision::SpareDependents(first, level))
+                && m.is_revised(Revision::SkipRestart(first, level))
         };
-        if Level::ALL.into_iter().any(is_spared) && m.top_with_bundle(then) != first {
+        if !m[first].is_primitive() && Level::ALL.into_iter().any(is_spared) && m.top_with_bundle(then) != first {
             order.kinds = order.kinds.without(Kinds::FIRST_IMPLIES_THEN) | Kinds::ORDERED;
         }
     }
@@ -145,7 +132,7 @@ fn idle_clones(m: &Model, graph: &CompactGraph) -> Vec<Revision> {
         let beginning = doing(begin).filter(|&(r, a)| m[r].is_primitive() && is_planned(m, a));
         let busy: BTreeSet<_> = beginning.map(|(r, _)| m.top_with_bundle(r)).collect();
         let is_idle = |r: &ResourceIx| m[*r].kind() >= Kind::Clone && m[*r].parent.is_none() && !busy.contains(r);
-        found.extend(doing(completion).map(|it| it.0).filter(is_idle).map(|r| Revision::SpareDependents(r, level)));
+        found.extend(doing(completion).map(|it| it.0).filter(is_idle).map(|r| Revision::SkipRestart(r, level)));
     }
     found
 }

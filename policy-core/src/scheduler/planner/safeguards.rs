@@ -24,14 +24,20 @@ pub(super) struct Safeguards {
     /// Why each blocked action is blocked.
     pub(super) blocked: BTreeMap<ActionIx, String>,
     /// The same for an administrator.
-    pub(super) reasons: Vec<String>,
+    pub(super) reasons: Vec<(Option<ActionIx>, String)>,
+    /// The primitives that end under an unmanaged or blocked dependent, each with that one.
+    pub(super) conflicts: BTreeMap<ResourceIx, ResourceIx>,
+    /// The top-level resources that end under a dependent, although nothing is urgent.
+    pub(super) in_use: BTreeSet<ResourceIx>,
+    /// For each postponed change, the prerequisite that it would end, and the reason.
+    pub(super) postponed: BTreeMap<String, String>,
     /// What would make a better plan than blocking does.
     pub(super) revisions: Revisions,
     /// The limits for which migrations compete.
     pub(super) pools: Vec<Pool>,
     pub(super) cycles: Vec<Vec<Action>>,
     /// Actions that count as done without being executed.
-    skipped: BTreeSet<u32>,
+    pub(super) skipped: BTreeSet<u32>,
     /// Actions that depend on unfinished ones, with all that wait for them.
     withheld: BTreeSet<u32>,
     /// The actions that are under way according to the status.
@@ -56,7 +62,6 @@ impl Model {
             } else if self[a].task == Task::DoShutdown {
                 safeguards.leave_after_probes(self, &graph, a);
                 safeguards.leave_after_stops(self, &graph, a);
-                safeguards.stay_with_frozen(self, a);
             } else if step.action.element.kind == ElementKind::Resource {
                 safeguards.stop_source_first(self, a);
                 safeguards.require_connection(self, a);
@@ -66,6 +71,7 @@ impl Model {
                 safeguards.respect_standby(self, a);
                 safeguards.require_start(self, a, step.action.interval_ms());
                 safeguards.skip_failed_demotion(self, a);
+                safeguards.skip_repeated_promotion(self, a);
                 safeguards.require_quorum(self, a, &uncertain);
                 safeguards.start_on_known_members(self, a);
                 safeguards.wait_for_unprobed(self, a, &unprobed);
@@ -74,7 +80,6 @@ impl Model {
         let changes = graph.steps.iter().map(action_of).filter(|&a| self[a].task != Task::Monitor);
         let changing = changes.filter_map(|a| Some(self.top_with_bundle(self[a].resource?))).collect();
         safeguards.keep_dependencies(self, &changing);
-        safeguards.keep_minimums(self);
         safeguards.keep_limits(self, &changing);
         safeguards.order_surplus(self);
         safeguards.order_handovers(self, &graph);
@@ -82,9 +87,8 @@ impl Model {
         safeguards.act_after_reprobes(self, &graph);
         safeguards.start_after_first_connections(self, &graph);
         safeguards.act_after_probes(self, &graph);
-        safeguards.stop_followers_after_probes(self, &graph);
         safeguards.add_inputs(&mut graph);
-        deadlocks::bypass_missing_inputs(self, &mut graph);
+        deadlocks::bypass_missing_inputs(self, &mut graph, &safeguards.in_use);
         deadlocks::bypass_probes_of_fenced_hosts(self, &mut graph);
         let mut sequence = correct_orderings(&mut graph);
         let pools = std::mem::take(&mut safeguards.pools);
@@ -136,7 +140,7 @@ impl Safeguards {
         self.blocked.insert(a, reason);
     }
 
-    fn add_inputs(&mut self, graph: &mut CompactGraph) {
+    pub(super) fn add_inputs(&mut self, graph: &mut CompactGraph) {
         for step in &mut graph.steps {
             step.inputs.extend(self.inputs.remove(&step.action.element.id).into_iter().flatten());
             step.inputs.sort_unstable();
@@ -254,6 +258,15 @@ impl Safeguards {
         if failures.any(|failed| m[failed.entry].task == Some(Task::Demote)) {
             self.skipped.insert(a.number());
         }
+    }
+
+    /// An ordering can imply the promotion of an instance that stays promoted. That would only end its monitor.
+    fn skip_repeated_promotion(&mut self, m: &Model, a: ActionIx) {
+        let Some(r) = m[a].resource.filter(|&r| m[a].task == Task::Promote && !m[r].is(ResourceFlags::FAILED)) else {
+            return;
+        };
+        let stays = matches!(presences(m, r, Level::Promoted)[..], [it] if it.before && it.end.is_none());
+        self.skipped.extend((stays && m[r].pending.is_none()).then_some(a.number()));
     }
 
     /// Blocks the monitor of a stopped resource whose start is blocked by a colocation. It could only fail.

@@ -4,12 +4,14 @@
 //! which it could notice that. So before it takes a healthy resource from a node, it simulates the plans that would
 //! follow. What they would bring back is pinned to its node.
 
-use super::presence::{Level, presences, primitives};
+use super::dependencies::is_promotable;
+use super::presence::{Level, action_of, presences, primitives};
 use super::{Draft, Planner};
 use crate::Error;
 use crate::display::report::Report;
 use crate::display::simulate::{Copy, execute_compact};
-use crate::scheduler::model::{Document, Model, ResourceFlags};
+use crate::scheduler::graph::{CompactGraph, Step};
+use crate::scheduler::model::{Document, Model, ResourceFlags, Task};
 use crate::scheduler::placement::pins::{Placements, placement};
 
 /// How many plans are simulated ahead.
@@ -75,6 +77,18 @@ impl Planner<'_> {
         Ok(draft)
     }
 
+    /// Simulates a graph, and makes the next plan.
+    fn draft_after(
+        &self,
+        cib: &mut Document,
+        (m, now): (&Model, i64),
+        graph: &CompactGraph,
+        pins: &Placements,
+    ) -> Result<Draft, Error> {
+        execute_compact(&mut Copy::new(cib, now, false), m, graph, &[], &mut Report::new());
+        self.draft(cib, pins, None)
+    }
+
     fn forecast(&self, cib: &Document, first: &Draft, pins: &Placements) -> Result<Forecast, Error> {
         let (mut cib, mut next) = (cib.clone(), None);
         let mut states = vec![placements(&first.model, false)];
@@ -86,11 +100,20 @@ impl Planner<'_> {
                 Some(at) => return Ok(Forecast::Oscillates(states.split_off(at))),
                 None => states.push(state),
             }
-            let mut graph = graph.clone();
+            let (mut graph, now) = (graph.clone(), model.now.saturating_add(round));
             safeguards.apply(&mut graph);
-            let mut copy = Copy::new(&mut cib, model.now.saturating_add(round), false);
-            execute_compact(&mut copy, model, &graph, &[], &mut Report::new());
-            next = Some(self.draft(&cib, pins, None)?);
+            // The agent of a promotable clone deletes its score when it stops, which aborts the transition.
+            let task = |step: &Step| model[action_of(step)].task;
+            let deletes_score = |step: &Step| model[action_of(step)].resource.is_some_and(|r| is_promotable(model, r));
+            if round == 1 && graph.steps.iter().any(|step| task(step) == Task::Stop && deletes_score(step)) {
+                let mut stops = graph.clone();
+                stops.steps.retain(|step| !matches!(task(step), Task::Start | Task::MigrateTo));
+                if placements(&self.draft_after(&mut cib.clone(), (model, now), &stops, pins)?.model, true) == states[0]
+                {
+                    return Ok(Forecast::Oscillates(states));
+                }
+            }
+            next = Some(self.draft_after(&mut cib, (model, now), &graph, pins)?);
         }
         Ok(Forecast::Oscillates(states.split_off(states.len() / 2)))
     }

@@ -162,7 +162,7 @@ impl Busy {
 }
 
 /// The pairs of related top-level resources, each in both directions.
-fn relations(m: &Model) -> FxHashMap<ResourceIx, FxHashSet<ResourceIx>> {
+pub(super) fn relations(m: &Model) -> FxHashMap<ResourceIx, FxHashSet<ResourceIx>> {
     let mut related = FxHashMap::<_, FxHashSet<_>>::default();
     let mut relate = |a: ResourceIx, b: ResourceIx| {
         let (a, b) = (m.top_with_bundle(a), m.top_with_bundle(b));

@@ -125,7 +125,7 @@ pub(super) fn tell(call: &mut Call<'_>, m: &Model, r: ResourceIx, node: Option<N
         call.output.line(&text);
         attributes.push(("unhealthy", "true"));
     }
-    for reason in m.leaves(r).into_iter().filter_map(|leaf| policy_core::display::report::handover(m, leaf)) {
+    for reason in m.leaves(r).into_iter().filter_map(|leaf| policy_core::display::report::why_waiting(m, leaf)) {
         call.output.line(reason);
     }
     if let Some(parent) = parent {

@@ -5,6 +5,7 @@ use super::Call;
 use crate::failure::{Failure, TOO_LATE};
 use cib_core::rules::parse_milliseconds;
 use harness_client::clock::Timer;
+use harness_client::waiting_reasons;
 use policy_core::scheduler::model::Model;
 use std::time::Duration;
 
@@ -23,10 +24,12 @@ pub(super) fn wait(call: &mut Call<'_>) -> Result<(), Failure> {
     let (mut timer, limit) = (Timer::start(), timeout(call).unwrap_or(DEFAULT_TIMEOUT));
     loop {
         timer.sleep(PAUSE.min(limit.saturating_sub(timer.elapsed())));
-        let left = pending(&Reading::of(&call.source)?)?;
+        let reading = Reading::of(&call.source)?;
+        let left = pending(&reading)?;
         // Operations that have just begun may not be in the CIB yet.
         let busy = call.source.node().and_then(|node| node.status().ok()).is_some_and(|report| !report.idle);
         if left.is_empty() && !busy {
+            waiting_reasons(&reading.document).iter().for_each(|reason| call.output.note(&format!("{reason}\n")));
             return Ok(());
         }
         if timer.elapsed() >= limit {

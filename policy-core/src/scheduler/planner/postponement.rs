@@ -1,0 +1,163 @@
+//! A change that would end a prerequisite under an unmanaged or blocked dependent waits, unless that costs a service.
+//!
+//! Connected resources either all stay as they are, or get the plan that they would get without this rule. It runs once,
+//! on the final plan, and only removes actions or lets them wait for probes.
+
+use super::blocked::{is_fixed, is_held, needed_by};
+use super::guests::probed;
+use super::presence::{Level, action_of, action_with_id, host, is_planned, is_reachable, presences, primitives};
+use super::safeguards::Safeguards;
+use super::withhold::relations;
+use crate::scheduler::actions::{histories, launcher};
+use crate::scheduler::graph::sequence::Sequence;
+use crate::scheduler::graph::{CompactGraph, Step};
+use crate::scheduler::model::{ActionIx, Model, NodeFlags, NodeIx, QuorumPolicy, ResourceFlags, ResourceIx, Task};
+use petgraph::unionfind::UnionFind;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// How many resources a message names.
+const MAX_NAMES: usize = 8;
+
+/// Resources that constraints connect, or that provide each other's nodes, with their steps.
+#[derive(Default)]
+struct Component<'g> {
+    primitives: Vec<ResourceIx>,
+    steps: Vec<&'g Step>,
+}
+
+fn components<'g>(m: &Model, graph: &'g CompactGraph) -> impl Iterator<Item = Component<'g>> {
+    let mut sets = UnionFind::<usize>::new(m.resources.len());
+    let related = relations(m).into_iter().flat_map(|(a, all)| all.into_iter().map(move |b| (a, b)));
+    let nodes = |r: ResourceIx| m[r].active.iter().copied().chain(m[r].assigned_node());
+    let hosted = primitives(m).flat_map(|r| nodes(r).filter_map(move |node| Some((r, m[node].connection?))));
+    related.chain(hosted).for_each(|(a, b)| _ = sets.union(m.top_with_bundle(a).index(), m.top_with_bundle(b).index()));
+    let (set, mut all) = (|r| sets.find(m.top_with_bundle(r).index()), BTreeMap::<usize, Component<'_>>::new());
+    primitives(m).for_each(|r| all.entry(set(r)).or_default().primitives.push(r));
+    for (step, r) in graph.steps.iter().filter_map(|step| Some((step, m[action_of(step)].resource?))) {
+        all.entry(set(r)).or_default().steps.push(step);
+    }
+    all.into_values()
+}
+
+/// Whether a primitive is active, and neither a stop nor a fencing ends it.
+fn stays(m: &Model, r: ResourceIx) -> bool {
+    is_fixed(m, r) && m[r].active.iter().any(|&node| !m[node].unclean())
+}
+
+/// Whether a failure would be noticed. A refresh ends the monitors, and a plan starts them only on the next node.
+fn is_monitored(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
+    let mut entries = histories(m, r, node).flat_map(|it| m[it].entries());
+    m[r].ops().all(|op| m[op].interval_ms == 0) || entries.any(|entry| m[entry].interval_ms > 0)
+}
+
+impl Component<'_> {
+    /// Whether safety, a recovery or a shutdown calls for its plan.
+    fn is_urgent(&self, m: &Model) -> bool {
+        let (fixed, managed): (Vec<ResourceIx>, Vec<_>) = self.primitives.iter().partition(|&&r| is_fixed(m, r));
+        let staying = BTreeSet::from_iter(fixed.iter().flat_map(|&r| &m[r].active).map(|&it| host(m, it, false)));
+        let is_leaving = |node: NodeIx| m[node].is(NodeFlags::SHUTDOWN) && !staying.contains(&node);
+        let is_left = |&node: &NodeIx| !is_reachable(m, node) || is_leaving(host(m, node, false));
+        let needs_recovery = |&r: &ResourceIx| {
+            let is_misplaced = m[r].partial_target.is_some() || !m[r].dangling.is_empty() || m[r].active.len() > 1;
+            is_misplaced || m[r].active.iter().any(|node| m[r].is(ResourceFlags::FAILED) || is_left(node))
+        };
+        (!m.quorate && m.options.no_quorum_policy != QuorumPolicy::Ignore)
+            || self.primitives.iter().any(|&r| m.strict.without_ticket.contains(&r) && !m[r].active.is_empty())
+            || managed.iter().any(needs_recovery)
+    }
+
+    /// Whether its plan leaves more instances of a primitive active, promoted or monitored than there are now.
+    fn gains_service(&self, m: &Model) -> bool {
+        let mut gains = BTreeMap::<_, i32>::new();
+        for it in self.primitives.iter().flat_map(|&r| Level::ALL.into_iter().flat_map(move |it| presences(m, r, it))) {
+            let counts = it.before && (it.end.is_none() || is_monitored(m, it.resource, it.node));
+            *gains.entry((m[it.resource].xml_id, it.level)).or_default() += i32::from(it.after()) - i32::from(counts);
+        }
+        gains.values().any(|&gain| gain > 0)
+    }
+
+    /// A prerequisite that is to end, and the dependent that cannot.
+    fn conflict(
+        &self,
+        m: &Model,
+        found: &Safeguards,
+        needed: &BTreeMap<ResourceIx, ResourceIx>,
+    ) -> Option<[ResourceIx; 2]> {
+        self.primitives.iter().filter(|&&r| !is_fixed(m, r)).find_map(|&r| {
+            let dependent = *needed.get(&r)?;
+            let is_end = |&a: &ActionIx| matches!(m[a].task, Task::Stop | Task::Demote) && m[a].required();
+            let is_stuck = m[r].actions.iter().copied().filter(is_end).any(|a| !is_planned(m, a));
+            let is_guest = m[dependent].active.iter().any(|&node| launcher(m, node) == Some(r));
+            let ends_guest =
+                is_guest && presences(m, r, Level::Active).iter().any(|it| it.end.is_some() && !it.migrates);
+            let direct = found.conflicts.get(&r).copied().filter(|&it| stays(m, it));
+            direct.or((is_stuck || ends_guest).then_some(dependent)).map(|dependent| [r, dependent])
+        })
+    }
+}
+
+/// What stands in the way, and what an administrator can do about it.
+fn explain(m: &Model, [first, dependent]: [ResourceIx; 2]) -> (String, String) {
+    let (name, node) = (m.text(m[dependent].xml_id), m.current_node(dependent).map_or("", |it| m.node_name(it)));
+    let (state, remedy) = match () {
+        () if is_held(m, dependent) => ("has failed and is blocked", "Clean up"),
+        () if m[dependent].is(ResourceFlags::MAINTENANCE) => ("is in maintenance", "End the maintenance of"),
+        () => ("is unmanaged", "Manage"),
+    };
+    (format!("{name} {state} on {node}, and needs {}", m.text(m[first].xml_id)), format!("{remedy} {name}"))
+}
+
+impl Safeguards {
+    pub(super) fn postpone(&mut self, m: &Model, graph: &mut CompactGraph) {
+        if !primitives(m).any(|r| is_fixed(m, r)) {
+            return;
+        }
+        let (needed, mut dropped) = (needed_by(m, primitives(m).filter(|&r| stays(m, r))), BTreeMap::new());
+        for component in components(m, graph).filter(|it| it.primitives.iter().any(|&r| is_fixed(m, r))) {
+            let is_urgent = component.is_urgent(m);
+            if !is_urgent {
+                self.end_after_probes(m, &component);
+            }
+            let Some(conflict @ [first, _]) = component.conflict(m, self, &needed) else { continue };
+            let (cause, remedy) = explain(m, conflict);
+            if is_urgent || component.gains_service(m) {
+                let ends = Level::ALL.iter().flat_map(|&it| presences(m, first, it)).any(|it| it.end.is_some());
+                self.reasons.extend(ends.then(|| (None, format!("{cause}, which ends all the same: it cannot wait"))));
+                continue;
+            }
+            let is_change = |&a: &ActionIx| {
+                let is_managed = m[a].resource.is_some_and(|r| !m[r].is_primitive() || !is_fixed(m, r));
+                is_managed && !matches!(m[a].task, Task::Monitor | Task::ClearFailcount)
+            };
+            let changes = Vec::from_iter(component.steps.iter().map(|it| action_of(it)).filter(is_change));
+            let real = changes.iter().filter(|&&a| !m[a].pseudo() && m[a].task != Task::Notify);
+            let tops =
+                BTreeSet::from_iter(real.filter_map(|&a| m[a].resource).chain([first]).map(|r| m.top_with_bundle(r)));
+            let names = tops.iter().take(MAX_NAMES).map(|&r| m.id(r)).chain((tops.len() > MAX_NAMES).then_some("..."));
+            let reason = format!("{cause}. {remedy}, or undo the change");
+            let line = format!("changes of {} wait: {reason}", Vec::from_iter(names).join(", "));
+            self.postponed.insert(m.text(m.history_name(first)).to_owned(), line);
+            dropped.extend(changes.into_iter().map(|a| (a, reason.clone())));
+        }
+        self.add_inputs(graph);
+        for step in Sequence::of(&*graph).order.iter().map(|&at| &graph.steps[at]) {
+            if let Some(reason) = step.inputs.iter().find_map(|&id| dropped.get(&action_with_id(id))).cloned() {
+                dropped.entry(action_of(step)).or_insert(reason);
+            }
+        }
+        self.reasons.retain(|(a, _)| a.is_none_or(|a| !dropped.contains_key(&a)));
+        self.blocked.append(&mut dropped);
+    }
+
+    /// After a refresh, only the probes show whether there is a conflict, and whether a start would be a gain.
+    fn end_after_probes(&mut self, m: &Model, component: &Component<'_>) {
+        let steps = component.steps.iter().filter(|step| step.inputs.is_empty() && probed(step).is_some());
+        let is_absent = |&a: &ActionIx| is_planned(m, a) && m[a].resource.is_some_and(|r| m[r].active.is_empty());
+        let probes = Vec::from_iter(steps.map(|it| action_of(it)).filter(is_absent));
+        for a in component.steps.iter().map(|it| action_of(it)) {
+            if matches!(m[a].task, Task::Stop | Task::Demote | Task::MigrateTo) && !m[a].pseudo() {
+                probes.iter().for_each(|&probe| self.order(probe, a));
+            }
+        }
+    }
+}
