@@ -3,12 +3,12 @@
 //! The constraints are read from the XML, independently of the scheduler: plain ones, sequential sets, and groups.
 //! Bundles and relations between sets are not judged.
 
-use crate::checkers::configuration::{entries, has_maintenance, node_is, primitives_in, related};
+use crate::checkers::configuration::{entries, has_maintenance, node_is, primitives_in, related, values};
 use crate::checkers::section;
 use crate::{NodeIx, Simulation};
 use agents::model::Role;
 use agents::standard::Call;
-use cib_core::rules::is_true;
+use cib_core::rules::{is_true, parse_boolean};
 use cib_core::xml::{Document, XmlNode};
 use harness_node::Node;
 use policy_core::scheduler::model::base_name;
@@ -77,8 +77,14 @@ fn pairs<'c>(cib: &'c Document, constraint: XmlNode, names: [[&str; 2]; 2], of_s
     sets.flat_map(|set| neighbours(cib, set, cib.attr(set, of_set))).chain(first.zip(then).map(Into::into)).collect()
 }
 
-fn groups(cib: &Document) -> impl Iterator<Item = [End<'_>; 2]> {
-    section(cib, "resources", "group").flat_map(|group| neighbours(cib, group, None))
+/// The neighbours in the groups that have not turned this meta-attribute off. The nearest setting wins.
+fn groups<'c>(cib: &'c Document, relation: &'c str) -> impl Iterator<Item = [End<'c>; 2]> {
+    let applies = move |&group: &XmlNode| {
+        let family = std::iter::successors(Some(group), |&it| cib.parent(it));
+        let sets = family.flat_map(|it| cib.children_named(it, "meta_attributes")).chain(entries(cib, "rsc_defaults"));
+        sets.flat_map(|set| values(cib, set, relation)).next().and_then(parse_boolean) != Some(false)
+    };
+    section(cib, "resources", "group").filter(applies).flat_map(|group| neighbours(cib, group, None))
 }
 
 fn orderings(cib: &Document) -> impl Iterator<Item = [End<'_>; 2]> {
@@ -89,7 +95,7 @@ fn orderings(cib: &Document) -> impl Iterator<Item = [End<'_>; 2]> {
     let orders = section(cib, "constraints", "rsc_order").filter(is_mandatory);
     orders
         .flat_map(|it| pairs(cib, it, [["first", "first-action"], ["then", "then-action"]], "action"))
-        .chain(groups(cib))
+        .chain(groups(cib, "ordered"))
 }
 
 fn colocations<'c>(cib: &'c Document, score: &'c str) -> impl Iterator<Item = [End<'c>; 2]> {
@@ -163,7 +169,7 @@ impl Simulation {
             let own = self.world.instances().filter(|it| end.contains(it.resource) && it.role >= end.role);
             own.filter(|it| self.joined(it.node)).collect()
         };
-        let together = colocations(cib, "INFINITY").chain(groups(cib)).map(|pair| (pair, true));
+        let together = colocations(cib, "INFINITY").chain(groups(cib, "collocated")).map(|pair| (pair, true));
         together.chain(colocations(cib, "-INFINITY").map(|pair| (pair, false))).find_map(|(pair, together)| {
             let [primaries, dependents] = pair.map(instances);
             // A primary that has crashed may have no monitor, so only one that the cluster has stopped counts.

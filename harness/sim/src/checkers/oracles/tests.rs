@@ -20,7 +20,8 @@ fn broken_rule(simulation: &Simulation) -> Option<u8> {
 
 #[test]
 fn a_start_before_the_end_of_another_breaks_their_ordering() {
-    for constraint in ["order o Mandatory: a b", "order o Mandatory: a b c", "group g a b"] {
+    let groups = ["group g a b", "group g a b meta ordered=true collocated=false"];
+    for constraint in ["order o Mandatory: a b", "order o Mandatory: a b c"].into_iter().chain(groups) {
         let configuration = format!("{SWITCH}\nprimitive a Dummy\nprimitive b Dummy\nprimitive c Dummy\n{constraint}");
         let mut simulation = after(10, "nodes n1 n2 n3\nduration a start 15s", &configuration);
         let mut start = simulation.oracles.as_ref().unwrap().running().next().unwrap().1.clone();
@@ -49,14 +50,16 @@ fn an_operation_on_a_remote_host_is_judged_by_the_orderings_when_it_was_sent() {
 
 #[test]
 fn an_instance_elsewhere_breaks_a_colocation() {
-    let configuration =
-        format!("{SWITCH}\nprimitive a Dummy\nprimitive b Dummy\ncolocation c inf: b a\nlocation l a inf: n1");
-    let mut simulation = after(30, "nodes n1 n2 n3", &configuration);
-    let judge = |simulation: &Simulation| simulation.judge_placement(simulation.node("n1").unwrap());
-    assert_eq!(judge(&simulation), None);
-    let (_, call) = simulation.world.calls().iter().find(|(_, call)| call.resource == "b").unwrap().clone();
-    simulation.world.note("n2", &call, Some(agents::model::Role::Started));
-    assert_eq!(judge(&simulation), Some((14, "b runs on n2 without a".to_owned())));
+    for constraint in ["colocation c inf: b a", "group g a b", "group g a b meta ordered=false collocated=true"] {
+        let configuration =
+            format!("{SWITCH}\nprimitive a Dummy\nprimitive b Dummy\n{constraint}\nlocation l a inf: n1");
+        let mut simulation = after(30, "nodes n1 n2 n3", &configuration);
+        let judge = |simulation: &Simulation| simulation.judge_placement(simulation.node("n1").unwrap());
+        assert_eq!(judge(&simulation), None);
+        let (_, call) = simulation.world.calls().iter().find(|(_, call)| call.resource == "b").unwrap().clone();
+        simulation.world.note("n2", &call, Some(agents::model::Role::Started));
+        assert_eq!(judge(&simulation), Some((14, "b runs on n2 without a".to_owned())), "{constraint}");
+    }
 }
 
 #[test]
