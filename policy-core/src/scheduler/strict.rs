@@ -49,6 +49,8 @@ pub(crate) struct Strict {
     pub(crate) kept_fenced: Vec<NodeIx>,
     /// Primitives with a failed monitor that has expired.
     pub(super) expired_monitors: BTreeSet<ResourceIx>,
+    /// Failed instances that may be promoted, whatever their role is.
+    pub(super) may_be_promoted: BTreeSet<ResourceIx>,
     /// The configured capacity of each node.
     pub(super) capacities: Vec<Vec<(Symbol, String)>>,
     /// The healthy primitives whose nodes are available and allowed, in ascending order.

@@ -192,6 +192,7 @@ impl Ownership {
     /// The nodes that the next plan has to fence or avoid, whatever its input says. That input is corrected, too.
     pub(crate) fn prepare_plan(&mut self, cx: &Context<'_>, cib: &mut Document) -> PlanContext {
         self.doubt_migration_targets(cx, cib);
+        self.mark_promotion_claims(cx, cib);
         let mut names = self.required_fencing(cx, cib);
         names.extend(self.left_without_result(cx).into_iter().chain(self.targets_since_fencing(cx)));
         let mut context = PlanContext::default();

@@ -28,7 +28,7 @@ struct Source {
     fencing_failed: bool,
 }
 
-fn states(cib: &Document) -> impl Iterator<Item = XmlNode> {
+pub(super) fn states(cib: &Document) -> impl Iterator<Item = XmlNode> {
     cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status))
 }
 

@@ -1,12 +1,12 @@
 //! Limits on instances, promotions and capacity hold at every moment of a plan, not only in its placement.
 
 use super::migrations::Pool;
-use super::presence::{Level, Presence, instances, presences, primitives};
+use super::presence::{Level, Presence, instances, presences_given, primitives};
 use super::revisions::Revision;
 use super::safeguards::Safeguards;
 use super::surplus::counterpart;
 use super::withhold::uses_capacity;
-use crate::scheduler::model::{Model, NodeIx, ResourceFlags, ResourceIx, Symbol};
+use crate::scheduler::model::{Model, NodeIx, ResourceFlags, ResourceIx, Role, Symbol};
 use crate::scheduler::placement::amount;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 fn counted(m: &Model, r: ResourceIx, level: Level) -> impl Iterator<Item = Presence> {
     let is_lost =
         move |node: NodeIx| !m[r].is(ResourceFlags::NEEDS_FENCING) && (!m[node].online() || m[node].unclean());
-    presences(m, r, level).into_iter().filter(move |it| !it.before || !is_lost(it.node))
+    let has_role = level == Level::Active || m[r].role == Role::Promoted || m.strict.may_be_promoted.contains(&r);
+    presences_given(m, r, level, has_role).into_iter().filter(move |it| !it.before || !is_lost(it.node))
 }
 
 impl Safeguards {

@@ -70,7 +70,11 @@ pub(super) fn planned(m: &Model, r: ResourceIx, task: Task, node: Option<NodeIx>
 }
 
 pub(super) fn presences(m: &Model, r: ResourceIx, level: Level) -> SmallVec<Presence, 2> {
-    let has_role = level == Level::Active || m[r].role == Role::Promoted;
+    presences_given(m, r, level, level == Level::Active || m[r].role == Role::Promoted)
+}
+
+/// The same if `has_role` says whether the primitive has the role where it is active.
+pub(super) fn presences_given(m: &Model, r: ResourceIx, level: Level, has_role: bool) -> SmallVec<Presence, 2> {
     let arrival = planned(m, r, Task::MigrateFrom, None);
     let migrates = arrival.is_some();
     let absent = |node| Presence { resource: r, level, node, before: false, end: None, begin: None, migrates };

@@ -1,6 +1,6 @@
 //! The history of one resource on one node [ST-8.1], and the result of all its entries [ST-12].
 
-use super::{Status, active, entry, find, order};
+use super::{PROMOTION_CLAIM, Status, active, entry, find, order};
 use crate::scheduler::actions::{OnFail, create, create_op, find_exact, mark_for_fencing};
 use crate::scheduler::model::{
     ActionFlags, ActionKey, Cause, EntryIx, HistoryIx, Level, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx,
@@ -32,10 +32,24 @@ pub(super) fn unpack(m: &mut Model, status: &mut Status<'_>, history: HistoryIx,
         entry::unpack(m, r, node, e, &mut accumulated);
     }
     recurring(m, r, node, sorted);
+    if m.strict.enabled
+        && accumulated.last_failure.is_some()
+        && m[r].role > Role::Stopped
+        && (ends_with_failed_demotion(m, sorted) || status.cib.attr(m[history].element, PROMOTION_CLAIM).is_some())
+        && accumulated.on_fail != OnFail::Ignore
+    {
+        m.strict.may_be_promoted.insert(r);
+    }
     settle(m, status, r, node, accumulated.on_fail);
     apply_target_role(m, r);
     m[r].role = m[r].role.max(saved);
     Some(r)
+}
+
+/// Whether the last finished change of an instance is a failed demotion, after which it counts as unpromoted.
+fn ends_with_failed_demotion(m: &Model, sorted: &[EntryIx]) -> bool {
+    let mut changes = sorted.iter().map(|&e| &m[e]).filter(|e| e.task != Some(Task::Monitor) && e.call_id >= 0);
+    changes.next_back().is_some_and(|e| e.task == Some(Task::Demote) && !matches!(e.rc, Some(0 | 7)))
 }
 
 /// Whether a monitor has failed, and that must not expire before the resource is stopped. A connection, for one, would

@@ -30,6 +30,12 @@ pub(crate) use remote::{DOWN_SINCE, awaits_maintenance, is_unseen};
 use crate::scheduler::model::{Document, Element, EntryIx, HistoryIx, Model, NodeIx, ResourceIx, Symbol};
 use std::ops::Range;
 
+/// The attribute of a `node_state` that lists the resources whose histories maintenance may have outdated ([OW-11]).
+pub const REPROBE: &str = super::planner::reprobes::REPROBE;
+
+/// The attribute of an `lrm_resource` by which a coordinator tells the planner that the instance may be promoted.
+pub const PROMOTION_CLAIM: &str = "promotion-claim";
+
 /// One `node_state`.
 #[derive(Clone, Debug)]
 pub(crate) struct NodeState {
