@@ -1,7 +1,7 @@
 //! Reactions to changes of the CIB, above all for the current transition ([CT-5.12]).
 
 use super::options::moment;
-use super::{Abort, Controller, Coordinating, Event, Generation, Membership, NodeId, Output, Peer};
+use super::{Abort, Controller, Coordinating, Event, Generation, Membership, NodeId, Output, Peer, Transitions};
 use crate::coordinator::attributes::Request;
 use crate::coordinator::transition::{Completion, INFINITY};
 use cib_core::cib::screen::is_down;
@@ -286,6 +286,8 @@ impl Controller {
                 continue;
             }
             if path.contains("/cib/configuration") {
+                // The coordinator leaves only at the end of the transition, and may now have more to stop.
+                self.transitions_mut().into_iter().for_each(Transitions::postpone_shutdown);
                 return self.abort(now, Abort::restart("Configuration change"));
             }
             if path.contains("/tickets") || object == "tickets" {

@@ -43,6 +43,14 @@ impl Controller {
         self.timers.remove(&Timer::Withheld);
     }
 
+    /// Whether a member wants to leave, and its fencing has failed. Under `no-quorum-policy=suicide` it could do
+    /// neither, so the partition stops its resources instead.
+    fn has_unfenced_leaving_member(&self) -> bool {
+        let mut leaving = self.coordinating.iter().flat_map(Coordinating::leaving);
+        leaving
+            .any(|(&id, _)| self.peers.get(id).is_some_and(|it| it.is_active() && self.fencing.failures(&it.name) > 0))
+    }
+
     /// What this node would tell the scheduler now, apart from the CIB.
     pub fn schedule_request(&self) -> ScheduleRequest {
         ScheduleRequest {
@@ -51,7 +59,7 @@ impl Controller {
             dc_uuid: self.me.id.to_string(),
             have_quorum: self.quorum.is_held(),
             have_watchdog: self.me.watchdog,
-            no_quorum_panic: self.quorum.loss_counts(),
+            no_quorum_panic: self.quorum.loss_counts() && !self.has_unfenced_leaving_member(),
             leaving: self
                 .coordinating
                 .iter()

@@ -557,9 +557,17 @@ impl Controller {
         if let Some((task, interval)) = operation {
             entry.push_str(&format!(" and @operation_key='{resource}_{task}_{interval}'"));
         }
+        let remote = (place.name != self.me.name).then_some(place.name.as_str());
+        if remote.is_some() {
+            // A member that has taken the connection over does not know the monitor that is failing. Without its entry,
+            // the next plan starts it again.
+            let failure = format!("../lrm_rsc_op[{entry}]");
+            entry = format!(
+                "({entry}) or (@id={failure}/@operation_key and (@call-id={failure}/@call-id or @call-id='-1'))"
+            );
+        }
         let xpath = format!("/cib/status/node_state[@id='{}']//lrm_rsc_op[{entry}]", place.uuid);
         self.delete_in_history(&place.uuid, xpath);
-        let remote = (place.name != self.me.name).then_some(place.name.as_str());
         let matches = |r: &Record| {
             operation.as_ref().is_none_or(|(t, i)| r.operation.task == *t && r.operation.interval_ms == *i)
         };

@@ -277,6 +277,13 @@ pub(super) fn seconds(ms: u32) -> i64 {
 
 /// The response to a failure of an operation, and the role allowed after it `[AC-3.6]` `[ST-10.8]` `[ST-10.9]`.
 pub(crate) fn failure_response(m: &mut Model, r: ResourceIx, task: Task, interval_ms: u32) -> (OnFail, Role) {
+    if let Some(interval_ms) = monitor_for_loss(m, r, task) {
+        let response = failure_response(m, r, Task::Monitor, interval_ms);
+        // Operations over a lost connection would fail for ever.
+        if response.0 != OnFail::Ignore {
+            return response;
+        }
+    }
     let op = find(m, r, task, interval_ms);
     let table = meta(m, r, task, interval_ms, op, None);
     let resets_remote = {
@@ -307,6 +314,13 @@ pub(crate) fn failure_response(m: &mut Model, r: ResourceIx, task: Task, interva
         _ => Role::Started,
     };
     (response, role)
+}
+
+/// The interval of the monitor that would have reported this failure of a connection, had it been running.
+fn monitor_for_loss(m: &Model, r: ResourceIx, task: Task) -> Option<u32> {
+    let is_loss = m.strict.enabled && task == Task::Other(sym::ASYNCMON) && m[r].is(ResourceFlags::REMOTE_CONNECTION);
+    let monitors = m[r].ops().map(|op| &m[op]).filter(|op| is_loss && op.enabled && op.name == Task::Monitor);
+    monitors.map(|op| op.interval_ms).filter(|&interval_ms| interval_ms > 0).min()
 }
 
 /// The response for a value of `on-fail`; none for the default.
