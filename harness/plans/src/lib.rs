@@ -29,6 +29,8 @@ pub enum Scope {
     Postponed,
     /// Planning has come to rest, so colocations and the `no-quorum-policy` have to hold, too.
     Rest,
+    /// The same, and colocations also bind the managed resources that an unmanaged or blocked one keeps from stopping.
+    Complete,
 }
 
 /// The rules that a graph for this prepared document breaks, each as `RULE: details`. Quadratic in the steps.

@@ -32,7 +32,8 @@ pub(crate) fn is_held(x: &Execution<'_>, copy: &Copy, beyond_group: bool) -> boo
 pub(crate) fn check(x: &Execution<'_>, scope: Scope, found: &mut Vec<String>) {
     let m = x.m;
     let can_stop = |copy: &Copy| {
-        m[copy.resource].is(ResourceFlags::MANAGED) && x.is_reachable(copy.node) && !is_held(x, copy, m.quorate)
+        let is_exempt = || scope != Scope::Complete && is_held(x, copy, m.quorate);
+        m[copy.resource].is(ResourceFlags::MANAGED) && x.is_reachable(copy.node) && !is_exempt()
     };
     for (r, role) in without_ticket(m, |r| m[r].is(ResourceFlags::MANAGED)) {
         let is_managed = |it: &&Copy| m[it.resource].is(ResourceFlags::MANAGED) && x.is_reachable(it.node);
@@ -41,7 +42,7 @@ pub(crate) fn check(x: &Execution<'_>, scope: Scope, found: &mut Vec<String>) {
         }
     }
     if m.quorate || m.options.no_quorum_policy == QuorumPolicy::Ignore {
-        for (dependent, primary, together) in colocations(m).into_iter().filter(|_| scope == Scope::Rest) {
+        for (dependent, primary, together) in colocations(m).into_iter().filter(|_| scope != Scope::Postponed) {
             let leader = |members: &Vec<ResourceIx>| if together { members.last() } else { members.first() }.copied();
             let leaders: Vec<_> = instances(m, primary).iter().filter_map(leader).collect();
             let taken: Vec<_> =

@@ -3,31 +3,48 @@
 use crate::cluster::Cluster;
 use crate::oracle::{settle, trace};
 use crate::run::Planner;
+use crate::services::service;
 use harness_plans::{Scope, check};
 use policy_core::display::simulate::parse_key;
 use policy_core::scheduler::model::{ActionKey, Kinds, Model, ResourceFlags, ResourceIx, Task, base_name};
 use std::collections::BTreeSet;
 
-/// Names of primitives.
+/// Names of services.
 pub(crate) struct Excuses(BTreeSet<String>);
 
-fn primitives<'m>(m: &'m Model, name: &'m str) -> impl Iterator<Item = ResourceIx> {
-    let all = (0..m.resources.len()).map(ResourceIx::new);
-    all.filter(move |&r| m[r].is_primitive() && base_name(m.id(r)) == base_name(name))
+fn primitives(m: &Model) -> impl Iterator<Item = ResourceIx> {
+    (0..m.resources.len()).map(ResourceIx::new).filter(|&r| m[r].is_primitive())
 }
 
-/// The primitive that has to give way if a plan has this violation. The ordering of an unmanaged or blocked dependent
-/// does not count.
-fn subject<'v>(m: &Model, violation: &'v str) -> Option<&'v str> {
-    let name = match violation.split(' ').collect::<Vec<_>>()[..] {
-        ["limit:" | "begin:", first, ..] => parse_key(first).map_or(first, |key| key.resource),
-        ["ticket:" | "quorum:" | "colocation:", name, ..] | ["end:", .., name, "on", _] => name,
-        _ => return None,
+/// The services that have to give way if a plan has this violation. `m` has decided that plan.
+fn subjects(cluster: &Cluster, m: &Model, violation: &str) -> Vec<String> {
+    // The ordering of an unmanaged or blocked dependent does not count.
+    let managed = |word: &str, node: &str| {
+        let is_named = |name| primitives(m).any(|r| base_name(m.id(r)) == base_name(name));
+        let name = parse_key(word).filter(|_| !is_named(word)).map_or(word, |key| key.resource);
+        let named = Vec::from_iter(primitives(m).filter(|&r| base_name(m.id(r)) == base_name(name)));
+        let is_fixed = |r: ResourceIx| !m[r].is(ResourceFlags::MANAGED) || m[r].is(ResourceFlags::BLOCKED);
+        let is_here = |r: ResourceIx| m.node(node).is_some_and(|node| m[r].active.contains(&node));
+        let is_left_alone = named.iter().all(|&r| is_fixed(r)) || named.iter().any(|&r| is_here(r) && is_fixed(r));
+        Vec::from_iter(named.first().filter(|_| !is_left_alone).map(|&r| service(m, r)))
     };
-    let is_fixed = |r: ResourceIx| !m[r].is(ResourceFlags::MANAGED) || m[r].is(ResourceFlags::BLOCKED);
-    let on = violation.rsplit(' ').next().and_then(|node| m.node(node));
-    let is_left_alone = primitives(m, name).any(|r| on.is_some_and(|node| m[r].active.contains(&node)) && is_fixed(r));
-    (!is_left_alone).then(|| base_name(name))
+    let users_of = |node: &str| {
+        let is_here =
+            |r: ResourceIx| m[r].active.iter().copied().chain(m[r].assigned_node()).any(|it| m.node_name(it) == node);
+        Vec::from_iter(primitives(m).filter(|&r| !m[r].utilization.is_empty() && is_here(r)).map(|r| service(m, r)))
+    };
+    let finds = |key, node| parse_key(key).is_some_and(|key| cluster.services.probe(node, key.resource) != 7);
+    match violation.split(' ').collect::<Vec<_>>()[..] {
+        ["limit:", _, "on", node, "can", "exceed", "capacity", ..] => users_of(node),
+        ["limit:" | "begin:" | "ticket:" | "quorum:" | "colocation:", name, "on", node, ..]
+        | ["end:", .., name, "on", node] => managed(name, node),
+        // An action that does not wait for a probe breaks a rule only if that finds something.
+        ["probe:", action, "on", here, .., probe, "on", node] if finds(probe, node) => {
+            let begins = parse_key(action).is_some_and(|key| !matches!(key.task, "stop" | "demote"));
+            if begins { managed(action, here) } else { managed(probe, node) }
+        }
+        _ => Vec::new(),
+    }
 }
 
 /// Each resource that another one needs, with that one.
@@ -49,31 +66,31 @@ impl Excuses {
             let plan = Planner::Pacemaker.plan(cluster);
             for violation in check(&cluster.cib, &plan.1, &cluster.options(), scope) {
                 trace(&format!("    {violation}"));
-                open.extend(subject(&plan.0, &violation).map(str::to_owned));
+                open.extend(subjects(cluster, &plan.0, &violation));
             }
             plan
         };
         trace("Pacemaker, with the checker:");
         let end = settle(start, &mut |cluster| note(cluster, Scope::Transition)).cluster;
-        let (m, ..) = note(&end, Scope::Rest);
+        let (m, ..) = note(&end, Scope::Complete);
         let (needs, mut names) = (needs(&m), BTreeSet::new());
-        let name = |r| base_name(m.id(r)).to_owned();
+        let name = |r| service(&m, r);
         while let Some(next) = open.pop() {
             if !names.insert(next.clone()) {
                 continue;
             }
-            for r in primitives(&m, &next) {
+            for r in primitives(&m).filter(|&r| name(r) == next) {
                 let dependents = needs.iter().filter(|it| m.is_ancestor(it.0, r));
                 open.extend(dependents.flat_map(|it| m.leaves(it.1)).chain(m[r].launched.iter().copied()).map(name));
-                let places = [start, ours, &end].into_iter().flat_map(|it| it.services.places());
-                let inside = places.filter(|it| m[r].remote_node.is_some_and(|node| m.node_name(node) == it.0));
-                open.extend(inside.map(|it| base_name(&it.1).to_owned()));
+                if let Some(node) = m[r].remote_node.map(|it| m.node_name(it)) {
+                    open.extend([start, ours, &end].into_iter().flat_map(|it| it.services.on(node)));
+                }
             }
         }
         Excuses(names)
     }
 
-    /// Whether a primitive is excused, or a node by its connection.
+    /// Whether a service is excused, or a remote node by its connection.
     pub(crate) fn cover(&self, name: &str) -> bool {
         self.0.contains(name)
     }

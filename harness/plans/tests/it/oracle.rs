@@ -16,7 +16,7 @@ pub(crate) struct Outcome {
     /// Why actions of the last plan are blocked.
     pub(crate) blocked: Vec<String>,
     is_at_rest: bool,
-    /// What runs at rest. Without rest, what runs after each of the later plans.
+    /// What runs at rest. Without rest, what runs throughout the later plans.
     running: Counts,
     fenced: BTreeSet<String>,
 }
@@ -33,6 +33,7 @@ impl Outcome {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Pass {
     NoHarm,
+    PacemakerDoesNotRest,
     PacemakerBreaksARule,
     ShutdownIsPostponed,
 }
@@ -73,7 +74,12 @@ pub(crate) fn settle(start: &Cluster, planner: &mut dyn FnMut(&Cluster) -> Plan)
                 let real = wave.iter().filter(|it| it.element.kind != ElementKind::Pseudo);
                 let fences = real.filter(|it| it.meta("stonith_action").is_some_and(|it| it != "on"));
                 fenced.extend(fences.filter_map(|it| Some(it.element.node.as_ref()?.name.clone())));
-                if wave.iter().filter(|it| !cluster.execute(&model, it)).count() > 0 {
+                let unexpected = wave.iter().filter(|it| !cluster.execute(&model, it)).count();
+                if round > MAX_PLANS / 2 {
+                    let now = cluster.services.counts();
+                    running.iter_mut().for_each(|(key, count)| *count = number(&now, key).min(*count));
+                }
+                if unexpected > 0 {
                     break;
                 }
             }
@@ -82,11 +88,8 @@ pub(crate) fn settle(start: &Cluster, planner: &mut dyn FnMut(&Cluster) -> Plan)
                 blocked.iter().for_each(|reason| println!("    {reason}"));
             }
         }
-        let now = cluster.services.counts();
-        if is_at_rest || round <= MAX_PLANS / 2 {
-            running = now;
-        } else {
-            running.iter_mut().for_each(|(key, count)| *count = number(&now, key).min(*count));
+        if is_at_rest || round == MAX_PLANS / 2 {
+            running = cluster.services.counts();
         }
         if is_at_rest {
             break;
@@ -106,7 +109,8 @@ fn harms<'a>(ours: &'a Outcome, theirs: &'a Outcome) -> Vec<(&'a str, String)> {
         let own = number(&ours.running, key);
         found.extend((own < count).then(|| (&**name, format!("outage: {name} is {role} {own} times, not {count}"))));
     }
-    for (key @ (name, role), &own) in &ours.cluster.services.ended {
+    // Plans that never rest have no number of stops to compare with.
+    for (key @ (name, role), &own) in ours.cluster.services.ended.iter().filter(|_| theirs.is_at_rest) {
         let count = number(&theirs.cluster.services.ended, key);
         let kind = if *role == Role::Promoted { "demotion" } else { "stop" };
         found.extend((own > count).then(|| (&**name, format!("{kind}: {name} goes down {own} times, not {count}"))));
@@ -148,7 +152,8 @@ fn judge(start: &Cluster, ours: &Outcome, theirs: &Outcome) -> Result<Pass, Stri
     if !ours.is_at_rest && theirs.is_at_rest {
         return Err(format!("rest: plan {MAX_PLANS} still has {}", ours.actions.last().unwrap()));
     }
-    let (harms, mut pass) = (harms(ours, theirs), Pass::NoHarm);
+    let (harms, mut pass) =
+        (harms(ours, theirs), if theirs.is_at_rest { Pass::NoHarm } else { Pass::PacemakerDoesNotRest });
     if !harms.is_empty() {
         let excuses = Excuses::find(start, &ours.cluster);
         if let Some((_, harm)) = harms.into_iter().find(|it| !excuses.cover(it.0)) {

@@ -1,14 +1,15 @@
 //! What really runs, whatever the status says.
 
 use policy_core::scheduler::graph::Action;
-use policy_core::scheduler::model::{Model, Role, base_name};
+use policy_core::scheduler::model::{Model, ResourceIx, Role, base_name};
 use std::collections::BTreeMap;
 
-/// Numbers of instances, by the name of the primitive and the role `Started` or `Promoted`.
+/// Numbers of instances, by the name of the service and the role `Started` or `Promoted`.
 pub(crate) type Counts = BTreeMap<(String, Role), usize>;
 
 #[derive(Clone)]
 struct Instance {
+    service: String,
     is_promoted: bool,
     /// The guests that run in it.
     guests: Vec<String>,
@@ -22,25 +23,33 @@ pub(crate) struct Services {
     pub(crate) ended: Counts,
 }
 
-fn count(counts: &mut Counts, id: &str, role: Role) {
-    *counts.entry((base_name(id).to_owned(), role)).or_default() += 1;
+/// The name that a primitive shares with its other instances, or with the same part of its bundle's other replicas.
+pub(crate) fn service(m: &Model, r: ResourceIx) -> String {
+    match m[r].parent.filter(|&it| m[it].bundle().is_some()).zip(m[r].agent) {
+        Some((bundle, agent)) => format!("{}/{}", m.id(bundle), m.text(agent)),
+        None => base_name(m.id(r)).to_owned(),
+    }
+}
+
+fn count(counts: &mut Counts, instance: &Instance, role: Role) {
+    *counts.entry((instance.service.clone(), role)).or_default() += 1;
 }
 
 impl Services {
     pub(crate) fn counts(&self) -> Counts {
         let mut counts = Counts::new();
-        for ((_, id), instance) in &self.running {
-            count(&mut counts, id, Role::Started);
+        for instance in self.running.values() {
+            count(&mut counts, instance, Role::Started);
             if instance.is_promoted {
-                count(&mut counts, id, Role::Promoted);
+                count(&mut counts, instance, Role::Promoted);
             }
         }
         counts
     }
 
-    /// The nodes, each with the ids of what it runs.
-    pub(crate) fn places(&self) -> impl Iterator<Item = &(String, String)> {
-        self.running.keys()
+    /// The services that run on a node.
+    pub(crate) fn on<'a>(&'a self, node: &'a str) -> impl Iterator<Item = String> {
+        self.running.iter().filter(move |it| it.0.0 == node).map(|it| it.1.service.clone())
     }
 
     /// The result of a probe.
@@ -50,10 +59,10 @@ impl Services {
 
     /// Ends the instances that a test of their node and id selects.
     pub(crate) fn end(&mut self, test: &dyn Fn(&str, &str) -> bool) {
-        for ((_, id), instance) in Vec::from_iter(self.running.extract_if(.., |(node, id), _| test(node, id))) {
-            count(&mut self.ended, &id, Role::Started);
+        for (_, instance) in Vec::from_iter(self.running.extract_if(.., |(node, id), _| test(node, id))) {
+            count(&mut self.ended, &instance, Role::Started);
             if instance.is_promoted {
-                count(&mut self.ended, &id, Role::Promoted);
+                count(&mut self.ended, &instance, Role::Promoted);
             }
             self.end(&|node, _| instance.guests.iter().any(|guest| guest == node));
         }
@@ -66,13 +75,14 @@ impl Services {
             "start" => {
                 let launched = m.resource(id).into_iter().flat_map(|r| &m[r].launched);
                 let guests = launched.filter_map(|&r| Some(m.node_name(m[r].remote_node?).to_owned())).collect();
-                self.running.entry(key).or_insert(Instance { is_promoted: false, guests });
+                let service = m.resource(id).map_or_else(|| base_name(id).to_owned(), |r| service(m, r));
+                self.running.entry(key).or_insert(Instance { service, is_promoted: false, guests });
             }
             "stop" => self.end(&|here, it| (here, it) == (node, id)),
             operation @ ("promote" | "demote") => {
                 let Some(instance) = self.running.get_mut(&key) else { return };
                 if instance.is_promoted && operation == "demote" {
-                    count(&mut self.ended, id, Role::Promoted);
+                    count(&mut self.ended, instance, Role::Promoted);
                 }
                 instance.is_promoted = operation == "promote";
             }
