@@ -29,7 +29,8 @@ pub enum Scope {
     Postponed,
     /// Planning has come to rest, so colocations and the `no-quorum-policy` have to hold, too.
     Rest,
-    /// The same, and colocations also bind the managed resources that an unmanaged or blocked one keeps from stopping.
+    /// The same, and every managed resource is where its mandatory constraints and standby allow it, even one that an
+    /// unmanaged or blocked resource keeps from stopping.
     Complete,
 }
 

@@ -3,7 +3,7 @@
 use crate::Scope;
 use crate::constraints::{Side, colocations, instances, orderings, without_ticket};
 use crate::execution::{Copy, Execution, service};
-use policy_core::scheduler::model::{QuorumPolicy, ResourceFlags, ResourceIx, Role};
+use policy_core::scheduler::model::{NodeFlags, QuorumPolicy, ResourceFlags, ResourceIx, Role};
 use std::collections::BTreeSet;
 
 /// Whether a copy is blocked, or has to wait for one that is: a dependent, another instance of an ordered clone, or a
@@ -29,8 +29,27 @@ pub(crate) fn is_held(x: &Execution<'_>, copy: &Copy, beyond_group: bool) -> boo
     held.contains(service(m, copy.resource))
 }
 
+/// No managed copy is on a node in standby, or outlasts a managed prerequisite that has ended with its node.
+fn check_leftovers(x: &Execution<'_>, found: &mut Vec<String>) {
+    let m = x.m;
+    let is_managed = |it: &&Copy| m[it.resource].is(ResourceFlags::MANAGED);
+    let in_standby = |it: &&Copy| m[it.node].is(NodeFlags::STANDBY);
+    let copies = x.copies.values().flatten().filter(is_managed).filter(in_standby);
+    found.extend(copies.map(|copy| format!("standby: {} stays", x.describe(copy))));
+    for it in orderings(m).into_iter().filter(|it| it.symmetric) {
+        let firsts = instances(m, it.first).concat();
+        if firsts.iter().all(|&r| m[r].is(ResourceFlags::MANAGED) && x.of(r, it.first.1).is_empty()) {
+            let copies = instances(m, it.then).concat().into_iter().flat_map(|r| x.of(r, it.then.1)).filter(is_managed);
+            found.extend(copies.map(|copy| format!("end: {} has ended under {}", m.id(it.first.0), x.describe(copy))));
+        }
+    }
+}
+
 pub(crate) fn check(x: &Execution<'_>, scope: Scope, found: &mut Vec<String>) {
     let m = x.m;
+    if scope == Scope::Complete {
+        check_leftovers(x, found);
+    }
     let can_stop = |copy: &Copy| {
         let is_exempt = || scope != Scope::Complete && is_held(x, copy, m.quorate);
         m[copy.resource].is(ResourceFlags::MANAGED) && x.is_reachable(copy.node) && !is_exempt()

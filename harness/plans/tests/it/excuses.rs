@@ -6,7 +6,9 @@ use crate::run::Planner;
 use crate::services::service;
 use harness_plans::{Scope, check};
 use policy_core::display::simulate::parse_key;
-use policy_core::scheduler::model::{ActionKey, Kinds, Model, ResourceFlags, ResourceIx, Task, base_name};
+use policy_core::scheduler::model::{
+    ActionKey, Kinds, Model, PlacementStrategy, ResourceFlags, ResourceIx, Task, base_name,
+};
 use std::collections::BTreeSet;
 
 /// Names of services.
@@ -14,6 +16,10 @@ pub(crate) struct Excuses(BTreeSet<String>);
 
 fn primitives(m: &Model) -> impl Iterator<Item = ResourceIx> {
     (0..m.resources.len()).map(ResourceIx::new).filter(|&r| m[r].is_primitive())
+}
+
+fn uses_capacity(m: &Model, r: ResourceIx) -> bool {
+    m.options.placement != PlacementStrategy::Default && !m[r].utilization.is_empty()
 }
 
 /// The services that have to give way if a plan has this violation. `m` has decided that plan.
@@ -28,15 +34,9 @@ fn subjects(cluster: &Cluster, m: &Model, violation: &str) -> Vec<String> {
         let is_left_alone = named.iter().all(|&r| is_fixed(r)) || named.iter().any(|&r| is_here(r) && is_fixed(r));
         Vec::from_iter(named.first().filter(|_| !is_left_alone).map(|&r| service(m, r)))
     };
-    let users_of = |node: &str| {
-        let is_here =
-            |r: ResourceIx| m[r].active.iter().copied().chain(m[r].assigned_node()).any(|it| m.node_name(it) == node);
-        Vec::from_iter(primitives(m).filter(|&r| !m[r].utilization.is_empty() && is_here(r)).map(|r| service(m, r)))
-    };
     let finds = |key, node| parse_key(key).is_some_and(|key| cluster.services.probe(node, key.resource) != 7);
     match violation.split(' ').collect::<Vec<_>>()[..] {
-        ["limit:", _, "on", node, "can", "exceed", "capacity", ..] => users_of(node),
-        ["limit:" | "begin:" | "ticket:" | "quorum:" | "colocation:", name, "on", node, ..]
+        ["limit:" | "begin:" | "ticket:" | "quorum:" | "standby:" | "colocation:", name, "on", node, ..]
         | ["end:", .., name, "on", node] => managed(name, node),
         // An action that does not wait for a probe breaks a rule only if that finds something.
         ["probe:", action, "on", here, .., probe, "on", node] if finds(probe, node) => {
@@ -80,6 +80,8 @@ impl Excuses {
                 continue;
             }
             for r in primitives(&m).filter(|&r| name(r) == next) {
+                // The capacity that one resource takes or frees decides where the others run.
+                open.extend(primitives(&m).filter(|&it| uses_capacity(&m, r) && uses_capacity(&m, it)).map(name));
                 let dependents = needs.iter().filter(|it| m.is_ancestor(it.0, r));
                 open.extend(dependents.flat_map(|it| m.leaves(it.1)).chain(m[r].launched.iter().copied()).map(name));
                 if let Some(node) = m[r].remote_node.map(|it| m.node_name(it)) {

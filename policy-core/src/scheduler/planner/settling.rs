@@ -66,10 +66,11 @@ impl Planner<'_> {
                 }
                 Forecast::Rests(end) if end.is_disjoint(&given_up) => break,
                 Forecast::Rests(end) => {
-                    // A detour is left out only if the cluster gets to the same state without it.
+                    // A detour is left out only if the cluster gets to the same state, and nothing else takes one.
                     pins.extend(end.intersection(&given_up));
                     let direct = self.draft(cib, &pins, None)?;
-                    let is_same = matches!(self.forecast(cib, &direct, &pins)?, Forecast::Rests(it) if it == end);
+                    let is_same = self::given_up(&direct.model).intersection(&end).all(|it| given_up.contains(it))
+                        && matches!(self.forecast(cib, &direct, &pins)?, Forecast::Rests(it) if it == end);
                     return Ok(if is_same { direct } else { draft });
                 }
             }
