@@ -4,6 +4,7 @@ use crate::cluster::Cluster;
 use crate::configurations::{entries, read};
 use crate::generated::sampled_configuration;
 use crate::oracle::{Pass, compare, trace};
+use cib_core::crmsh::Configuration;
 use cib_core::xml::{Document, XmlNode};
 use policy_core::scheduler::model::{Model, NodeKind, ResourceFlags};
 use rand::rngs::ChaCha8Rng;
@@ -170,7 +171,10 @@ impl Failure {
         };
         let empty = cib.descendants(cib.root()).filter(|&it| is_set(cib.name(it)) && !cib.has_nodes(it));
         Vec::from_iter(empty).into_iter().for_each(|it| cib.remove(it));
-        let configuration = cib_core::crmsh::show(&cib).replace(" \\\n\t", " ");
+        // The order of the resources breaks ties, so they are not sorted.
+        let configuration =
+            Vec::from_iter(Configuration::new(&cib).show_each().into_iter().map(|it| it.1.replace(" \\\n\t", " ")))
+                .join("\n");
         let lines = String::from_iter(self.lines.iter().map(|line| format!("compare {line}\n")));
         format!("# Seed {}\n# Fails: {}\n{}\n---\n{lines}", self.seed, self.error, configuration.trim_end())
     }
