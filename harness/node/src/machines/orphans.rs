@@ -36,7 +36,8 @@ impl Machines {
                 }
                 self.set_entry_state(remote, &name, State::Unprobed);
             }
-            if !claims.is_configured(cx, &name) {
+            // The primitive of a surplus replica keeps its id, but its connection does not.
+            if !claims.is_configured(cx, &name) || remote.is_some_and(|it| !claims.is_configured(cx, it)) {
                 self.tell_controller(ForController::ProbeOrphan(entry.definition.probe(remote, &name)));
                 any = true;
             } else if entry.state == State::Incoming {

@@ -1,18 +1,19 @@
 //! Probes, which check whether a resource is active on a node `[AC-9]`.
 
-use super::create::{create_op, set_meta};
+use super::create::{create_op, find_loose, set_meta};
 use super::fence::{launcher, mark_for_fencing};
 use super::remote::{Connection, connection_state};
 use super::unfence;
 use crate::scheduler::collectives;
 use crate::scheduler::model::{
-    ActionFlags, HistoryIx, Kind, Kinds, Model, NodeFlags, NodeIx, NodeKind, ProbeMode, ResourceFlags, ResourceIx,
-    Role, Task,
+    ActionFlags, ActionKey, HistoryIx, Kind, Kinds, Model, NodeFlags, NodeIx, NodeKind, ProbeMode, ResourceFlags,
+    ResourceIx, Role, Task,
 };
 use crate::scheduler::ordering::order;
-use crate::scheduler::planner::reprobes;
+use crate::scheduler::planner::{Level, reprobes};
 use crate::scheduler::status::awaits_maintenance;
 use crate::scheduler::survivors::{instances, may_have_survived};
+use std::collections::BTreeMap;
 
 /// Probes of all resources, node by node `[AC-9.1]`.
 pub(crate) fn probes(m: &mut Model) {
@@ -23,6 +24,9 @@ pub(crate) fn probes(m: &mut Model) {
     if !(m.options.enable_startup_probes || m.strict.enabled) {
         return;
     }
+    let has_guests = m.strict.enabled && m.nodes.iter().any(|it| it.kind == NodeKind::Guest);
+    let prerequisites = if has_guests { m.restarting_prerequisites() } else { BTreeMap::new() };
+    let mut last_probes = Vec::new();
     for node in m.nodes_in_order() {
         if !m[node].online() {
             let failed =
@@ -38,10 +42,53 @@ pub(crate) fn probes(m: &mut Model) {
         if m[node].unclean() || !(allows_probes(m, node) || has_lost_track()) {
             continue;
         }
-        for r in m.top.clone() {
-            probe(m, r, node);
+        let guest = launcher(m, node).filter(|_| has_guests && m[node].kind == NodeKind::Guest);
+        let is_needed = |r| prerequisites.get(&node).is_some_and(|all| all.contains(&(r, Level::Active)));
+        for top in m.top.clone() {
+            let Some(guest) = guest.filter(|_| m[top].kind() < Kind::Clone && !is_never_probed(m, top, node)) else {
+                probe(m, top, node);
+                continue;
+            };
+            let is_beside = m[guest].parent == Some(top) && m[top].group().is_some_and(|group| group.colocated);
+            for r in m.leaves(top) {
+                if !(is_beside || is_needed(r)) {
+                    probe(m, r, node);
+                } else if !(is_needed(r) && starts_after_guest(m, r, node, guest)) && !runs_outside(m, r, node) {
+                    last_probes.extend(probe(m, r, node).then_some((r, node)));
+                }
+            }
         }
     }
+    for (r, guest) in last_probes {
+        probe_members_first(m, r, guest);
+    }
+}
+
+/// Whether a resource that belongs outside a guest was found there. Its agent may fail inside, so it is not probed.
+fn runs_outside(m: &Model, r: ResourceIx, guest: NodeIx) -> bool {
+    !(m[r].active.is_empty() || m[r].known.contains(guest) || may_be_active(m, r, guest))
+}
+
+/// If a member finds such a resource, that aborts the transition before the probe in the guest.
+fn probe_members_first(m: &mut Model, r: ResourceIx, guest: NodeIx) {
+    let probes = find_loose(m, r, ActionKey::of(Task::Monitor), None);
+    let Some(&last) = probes.iter().find(|&&a| m[a].node == Some(guest)) else { return };
+    for a in probes {
+        if m[a].node.is_some_and(|node| !m[node].is_remote_type()) {
+            m.relate(a, last, Kinds::ORDERED);
+        }
+    }
+}
+
+/// Whether a stopped prerequisite of a running guest starts after the stop of its launcher, instead of being probed
+/// there. A new connection would wait for that start, which restarts the guest anyway.
+fn starts_after_guest(m: &mut Model, r: ResourceIx, node: NodeIx, guest: ResourceIx) -> bool {
+    let runs = m[guest].is(ResourceFlags::MANAGED) && !m[guest].active.is_empty();
+    let waits = runs && m[r].active.is_empty() && !is_probed_at_once(m, node);
+    if waits {
+        order(m, (guest, Task::Stop), (r, Task::Start), Kinds::THEN_IMPLIES_FIRST | Kinds::BLOCKS);
+    }
+    waits
 }
 
 fn allows_probes(m: &Model, node: NodeIx) -> bool {

@@ -206,6 +206,10 @@ fn order_on_guest(m: &mut Model, a: ActionIx, task: Task, node: NodeIx, connecti
             if !is_implied && (!failed || (m.strict.enabled && !is_fenced)) {
                 before_stop(m, a, connection, Kinds::NONE);
             }
+            // After a refresh of its launcher, a guest counts as down until a probe finds that.
+            if m.strict.enabled && m[guest].active.is_empty() {
+                order(m, (guest, Task::Monitor), a, Kinds::ORDERED);
+            }
         }
         _ if is_recurring(m, a) => {
             // Cancellations and user-defined operations are not known by name here.

@@ -183,7 +183,9 @@ fn imply_stops(m: &mut Model, r: ResourceIx, node: NodeIx, fencing: ActionIx) {
     let implied = ActionFlags::PSEUDO | ActionFlags::RUNNABLE;
     let top_stop = {
         let top = m.top(r);
-        newest_stop(m, top)
+        // The fencing of a guest waits for the stop of its launcher, and that for the stop of its group.
+        let has_launcher = m[top].group().is_some() && launcher(m, node).is_some_and(|it| m[it].parent == Some(top));
+        newest_stop(m, top).filter(|_| !(m.strict.enabled && has_launcher))
     };
     for stop in find_loose(m, r, ActionKey::of(Task::Stop), Some(node)) {
         m[stop].flags.insert(implied);

@@ -42,6 +42,8 @@ pub enum Cause {
     ShutdownLock(String),
     #[error("probed on other nodes only")]
     ExclusiveDiscovery,
+    #[error("a guest or remote host cannot come up without it")]
+    PrerequisiteOfNode,
     #[error("too little capacity")]
     Capacity,
 

@@ -212,20 +212,14 @@ impl Safeguards {
         }
     }
 
-    fn begin_after_all(&mut self, m: &Model, firsts: &[ActionIx], dependent: ResourceIx, begin: ActionIx) {
-        // A guest's resources cannot be prerequisites of its launcher [OR-6.6].
-        let is_outside = |&&a: &&ActionIx| m[a].node.and_then(|node| launcher(m, node)) != Some(dependent);
-        firsts.iter().filter(is_outside).for_each(|&a| self.order(a, begin));
-    }
-
     fn begin_after(&mut self, m: &Model, dependency: &Dependency, it: &Presence, support: &Support) {
         let is_local = dependency.is_local;
         let Some((begin, _)) = it.begin.filter(|_| is_local || !it.migrates) else { return };
         let (first, level) = dependency.first;
-        self.begin_after_all(m, &support.partial, it.resource, begin);
+        support.partial.iter().for_each(|&a| self.order(a, begin));
         match &support.begins {
             _ if support.is_steady => {}
-            Some(begins) => self.begin_after_all(m, begins, it.resource, begin),
+            Some(begins) => begins.iter().for_each(|&a| self.order(a, begin)),
             // With interleaving, only the instances beside a promoted one are ordered after the promotion [CL-12.2].
             None if is_local && level == Level::Promoted => {}
             None if dependency.is_by_colocation => {}

@@ -1,12 +1,11 @@
 //! Limits on instances, promotions and capacity hold at every moment of a plan, not only in its placement.
 
 use super::migrations::Pool;
-use super::presence::{Level, Presence, instances, presences_given, primitives};
+use super::presence::{Level, Presence, instances, planned, presences_given, primitives};
 use super::revisions::Revision;
 use super::safeguards::Safeguards;
-use super::surplus::counterpart;
 use super::withhold::uses_capacity;
-use crate::scheduler::model::{Model, NodeIx, ResourceFlags, ResourceIx, Role, Symbol};
+use crate::scheduler::model::{Model, NodeIx, ResourceFlags, ResourceIx, Role, Symbol, Task};
 use crate::scheduler::placement::amount;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,7 +23,7 @@ impl Safeguards {
         // By name, because the surplus of a unique clone or a bundle is not a part of it any more.
         let mut cloned = BTreeMap::<&str, Vec<ResourceIx>>::new();
         for r in primitives(m).filter(|&r| m[r].parent.is_none() || changing.contains(&m.top_with_bundle(r))) {
-            if let Some((name, _)) = m.id(counterpart(m, r).unwrap_or(r)).split_once(':') {
+            if let Some((name, _)) = m.id(m.counterpart(r).unwrap_or(r)).split_once(':') {
                 cloned.entry(name).or_default().push(r);
             }
         }
@@ -46,7 +45,18 @@ impl Safeguards {
         let users = all.iter().flat_map(|&r| counted(m, r, level)).filter(|it| !it.migrates || it.end.is_some());
         // A migration is one instance all the time.
         let users = users.map(|it| (Presence { end: it.end.filter(|_| !it.migrates), ..it }, 1));
-        self.keep_count(&users.collect::<Vec<_>>(), limit);
+        let users = Vec::from_iter(users);
+        self.keep_count(&users, limit);
+        // The ownership record refuses it beside a surplus, so it waits for that to stop.
+        let (staying, leaving): (Vec<_>, Vec<_>) =
+            users.iter().map(|it| it.0).filter(|it| it.before).partition(Presence::after);
+        for it in staying.iter().filter(|it| it.migrates && staying.len() + leaving.len() > limit.1 as usize) {
+            let Some(begin) = planned(m, it.resource, Task::MigrateTo, None) else { continue };
+            leaving.iter().filter_map(|it| it.end).for_each(|end| self.order(end, begin));
+            if staying.len() > limit.1 as usize {
+                self.revise(Revision::WithoutMigration(it.resource), begin, format!("{} is exceeded", limit.0));
+            }
+        }
     }
 
     fn keep_per_node(&mut self, m: &Model, all: &[ResourceIx], level: Level, limit: (&str, i32)) {

@@ -28,6 +28,12 @@ fn holds_connection(first: &Action, then: &Action) -> bool {
         && primitive(then) == first.element.node.as_ref().map(|node| node.name.as_str())
 }
 
+/// Whether a resource in one of these guests would go down only after an action outside, such as the stop of the VM.
+fn outlasts_guest(first: &Action, then: &Action, guests: &[&str]) -> bool {
+    let is_inside = instance(then).is_some_and(|it| guests.contains(&it.1)) && first.element.node != then.element.node;
+    is_inside && then.element.kind == ElementKind::Resource && matches!(&*then.element.operation, "stop" | "demote")
+}
+
 /// Whether it is the ordering between the stops of two groups in an ordered clone. After an interrupted migration, the
 /// members on one node can count for different instances, and their own order matters more.
 fn orders_instances(first: &Action, then: &Action) -> bool {
@@ -69,6 +75,10 @@ pub(crate) fn correct_orderings(graph: &mut CompactGraph) -> Sequence {
             let mut dropped = Vec::from_iter(edges.clone().filter(|it| is_dispensable(action(it.0), action(it.1))));
             if dropped.is_empty() {
                 dropped.extend(edges.clone().find(|edge| added.contains(edge)));
+            }
+            if dropped.is_empty() {
+                let guests = Vec::from_iter(cycle.iter().filter_map(|&at| action(at).meta("remote_node")));
+                dropped.extend(edges.clone().find(|it| outlasts_guest(action(it.0), action(it.1), &guests)));
             }
             if dropped.is_empty()
                 && let Some((demote, end)) = edges.find(|it| holds_connection(action(it.0), action(it.1)))

@@ -7,6 +7,7 @@ use super::blocked::{is_fixed, is_held, needed_by};
 use super::guests::probed;
 use super::presence::{Level, action_of, action_with_id, host, is_planned, is_reachable, presences, primitives};
 use super::safeguards::Safeguards;
+use super::surplus::whole;
 use super::withhold::relations;
 use crate::scheduler::actions::{histories, launcher};
 use crate::scheduler::graph::sequence::Sequence;
@@ -30,8 +31,8 @@ fn components<'g>(m: &Model, graph: &'g CompactGraph) -> impl Iterator<Item = Co
     let related = relations(m).into_iter().flat_map(|(a, all)| all.into_iter().map(move |b| (a, b)));
     let nodes = |r: ResourceIx| m[r].active.iter().copied().chain(m[r].assigned_node());
     let hosted = primitives(m).flat_map(|r| nodes(r).filter_map(move |node| Some((r, m[node].connection?))));
-    related.chain(hosted).for_each(|(a, b)| _ = sets.union(m.top_with_bundle(a).index(), m.top_with_bundle(b).index()));
-    let (set, mut all) = (|r| sets.find(m.top_with_bundle(r).index()), BTreeMap::<usize, Component<'_>>::new());
+    related.chain(hosted).for_each(|(a, b)| _ = sets.union(whole(m, a).index(), whole(m, b).index()));
+    let (set, mut all) = (|r| sets.find(whole(m, r).index()), BTreeMap::<usize, Component<'_>>::new());
     primitives(m).for_each(|r| all.entry(set(r)).or_default().primitives.push(r));
     for (step, r) in graph.steps.iter().filter_map(|step| Some((step, m[action_of(step)].resource?))) {
         all.entry(set(r)).or_default().steps.push(step);

@@ -3,12 +3,12 @@
 use super::dependencies::{Dependency, dependencies};
 use super::presence::Level;
 use crate::scheduler::actions::launcher;
-use crate::scheduler::model::{Kind, Model, NodeIx, NodeKind, ResourceIx, Score};
+use crate::scheduler::model::{Cause, Kind, Model, NodeIx, NodeKind, ResourceIx, Score};
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
 
 /// Primitives, each with a role.
-pub(super) type Roles = BTreeSet<(ResourceIx, Level)>;
+pub(crate) type Roles = BTreeSet<(ResourceIx, Level)>;
 
 /// For each remote host or guest, the roles that its connection or launcher is ordered after, directly or not. Only
 /// mandatory orderings count.
@@ -33,7 +33,7 @@ pub(super) fn prerequisites_of_nodes(m: &Model, dependencies: &[Dependency]) -> 
 }
 
 /// Bans those from their nodes. The scheduler would place them there to balance the load, and then drop the ordering
-/// ([OR-6.6]) or never finish. Clones are left alone, because their other instances satisfy it.
+/// ([OR-6.6]) or never finish. A clone is banned only from a guest, where it would have to outlast the VM.
 pub(in crate::scheduler) fn keep_prerequisites_outside(m: &mut Model) {
     if !m.strict.enabled || !m.has_remote_nodes {
         return;
@@ -45,11 +45,22 @@ pub(in crate::scheduler) fn keep_prerequisites_outside(m: &mut Model) {
         for &r in &all {
             // Two nodes that are down could each get the prerequisite of the other.
             let is_indifferent = !is_up && m[r].table.score(node).is_none_or(|score| score <= Score::raw(0));
-            // To move one that runs there would restart the node.
+            // To move one that runs on a remote host would restart its connection.
             let may_move = m[m.top(r)].kind() < Kind::Clone && !m[r].active.contains(&node);
-            if may_move && (own.contains(&(r, Level::Active)) || (is_indifferent && m[r].this_with.is_empty())) {
-                m.adjust(r, Some(node), Score::NEG_INFINITY);
+            let is_own = own.contains(&(r, Level::Active));
+            if (is_own && (may_move || m[node].is_guest())) || (may_move && is_indifferent && m[r].this_with.is_empty())
+            {
+                m.ban(r, Some(node), |_| Cause::PrerequisiteOfNode);
             }
         }
+    }
+}
+
+impl Model {
+    /// The prerequisites whose start restarts the connection or launcher.
+    pub(in crate::scheduler) fn restarting_prerequisites(&self) -> BTreeMap<NodeIx, Roles> {
+        let is_single = |r| self[self.top(r)].kind() < Kind::Clone;
+        let restarts = |it: &Dependency| it.symmetric && is_single(it.first.0) && is_single(it.then.0);
+        prerequisites_of_nodes(self, &Vec::from_iter(dependencies(self).into_iter().filter(restarts)))
     }
 }

@@ -4,7 +4,7 @@ use super::guests::probed;
 use super::presence::{action_of, action_with_id, planned, primitives};
 use super::reprobes::REPROBE;
 use super::safeguards::Safeguards;
-use super::surplus::counterpart;
+use super::surplus::whole;
 use super::urgency::must_end;
 use super::withhold::uses_capacity;
 use crate::scheduler::actions::{is_discoverable, load_stopped_key};
@@ -74,7 +74,7 @@ impl Safeguards {
         let [mut probes, mut delayed, mut ends, mut healthy_ends] = [(); 4].map(|()| ByResource::new());
         for (step, a) in graph.steps.iter().map(|step| (step, action_of(step))) {
             let Some(r) = m[a].resource.filter(|_| !m[a].pseudo() && !self.blocked.contains_key(&a)) else { continue };
-            let top = m.top_with_bundle(counterpart(m, r).unwrap_or(r));
+            let top = whole(m, r);
             // A probe with inputs, such as a connection or an unfencing, could hold up a recovery for long.
             if step.inputs.is_empty() && probed(step).is_some() {
                 probes.entry(top).or_default().push(a);

@@ -230,8 +230,10 @@ impl Safeguards {
         if let Some(opening) = planned(m, connection, Task::Start, None).filter(|_| m[a].task == Task::Start) {
             self.order(opening, a);
         }
+        let goes_down = matches!(m[a].task, Task::Stop | Task::Demote | Task::MigrateTo);
+        let is_lost = m.is_lost(connection) && (goes_down || planned(m, connection, Task::Start, None).is_none());
         // The coordinator ends these two itself.
-        if !is_connected(m, connection) && !matches!(m[a].task, Task::Notify | Task::Cancel) {
+        if (is_lost || !is_connected(m, connection)) && !matches!(m[a].task, Task::Notify | Task::Cancel) {
             let reason = format!("no node is connected to {}", m.id(connection));
             self.blocked.insert(a, reason);
         }

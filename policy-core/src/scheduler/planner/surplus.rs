@@ -5,27 +5,18 @@
 
 use super::presence::{is_planned, primitives};
 use super::safeguards::Safeguards;
-use crate::scheduler::model::{
-    ActionFlags, ActionIx, ActionKey, End, Model, ResourceFlags, ResourceIx, Task, base_name,
-};
+use crate::scheduler::model::{ActionFlags, ActionIx, ActionKey, End, Model, ResourceFlags, ResourceIx, Task};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// For a surplus primitive, the same one in the first instance or replica.
-pub(super) fn counterpart(m: &Model, r: ResourceIx) -> Option<ResourceIx> {
-    let id = (m[r].is(ResourceFlags::REMOVED) && m[r].parent.is_none()).then(|| m.id(r))?;
-    let find = |id: String| m.resource(id.as_str()).filter(|&it| m[it].is_primitive() && m[it].parent.is_some());
-    // The primitive of a replica has no number in the history.
-    let instance = find(format!("{}:0", base_name(id))).filter(|&it| id.contains(':') || m.in_bundle(it));
-    instance.or_else(|| {
-        let (name, _) = id.rsplit_once('-').filter(|(_, number)| number.parse::<u32>().is_ok())?;
-        find(format!("{name}-0")).filter(|&it| m.in_bundle(it))
-    })
+/// The top-level resource, to which the surplus of a clone or bundle also belongs.
+pub(super) fn whole(m: &Model, r: ResourceIx) -> ResourceIx {
+    m.top_with_bundle(m.counterpart(r).unwrap_or(r))
 }
 
 /// The surplus primitives of each clone or bundle.
-pub(super) fn by_collective(m: &Model) -> BTreeMap<ResourceIx, Vec<ResourceIx>> {
+fn by_collective(m: &Model) -> BTreeMap<ResourceIx, Vec<ResourceIx>> {
     let mut all = BTreeMap::<_, Vec<_>>::new();
-    for (r, configured) in primitives(m).filter_map(|r| Some((r, counterpart(m, r)?))) {
+    for (r, configured) in primitives(m).filter_map(|r| Some((r, m.counterpart(r)?))) {
         all.entry(m.top_with_bundle(configured)).or_default().push(r);
     }
     all
@@ -55,6 +46,7 @@ impl Safeguards {
         for (collective, surplus) in by_collective(m) {
             self.order_by_constraints(m, collective, &surplus);
             self.order_members(m, &surplus);
+            self.order_addresses(m, &surplus);
             // One whose demotion has failed, or that cannot be reached, may have a role that the status does not show.
             let services = Vec::from_iter(m.leaves(collective).into_iter().filter(|&r| m.id(r).contains(':')));
             for task in [Task::Start, Task::Promote] {
@@ -90,10 +82,23 @@ impl Safeguards {
         }
     }
 
+    /// The address of a replica outlasts the containers that stop on its node.
+    fn order_addresses(&mut self, m: &Model, surplus: &[ResourceIx]) {
+        let part = |a: ActionIx| m[a].resource.and_then(|r| m.counterpart(r));
+        let is_container = |&a: &ActionIx| part(a).is_some_and(|it| m[it].is(ResourceFlags::REPLICA_CONTAINER));
+        let mut stops = actions(m, surplus, Task::Stop);
+        stops.sort_by_key(|&a| m[a].node);
+        for stops in stops.chunk_by(|&a, &b| m[a].node == m[b].node) {
+            let (containers, mut others): (Vec<_>, Vec<_>) = stops.iter().copied().partition(is_container);
+            others.retain(|&a| part(a).is_some_and(|it| m[it].instance.is_none() && m[it].remote_node.is_none()));
+            self.order_all(m, &containers, &others);
+        }
+    }
+
     /// The members of a group go down from the last to the first.
     fn order_members(&mut self, m: &Model, surplus: &[ResourceIx]) {
         let position = |&r: &ResourceIx| {
-            let member = counterpart(m, r)?;
+            let member = m.counterpart(r)?;
             let group = m[member].parent.filter(|&it| m[it].group().is_some_and(|group| group.ordered))?;
             Some((m.id(r).split_once(':')?.1, m[group].children.iter().position(|&it| it == member)?, r))
         };

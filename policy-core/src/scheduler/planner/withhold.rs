@@ -4,7 +4,7 @@
 //! So dependencies are taken from the constraints, not only from the orderings of the graph.
 
 use super::presence::{action_of, is_open};
-use super::surplus;
+use super::surplus::whole;
 use crate::scheduler::actions::launcher;
 use crate::scheduler::graph::{Action, CompactGraph, ElementKind};
 use crate::scheduler::model::{
@@ -124,7 +124,7 @@ impl Busy {
     fn add(&mut self, m: &Model, primitive: &str, places: &[NodeIx], instances: &[ResourceIx]) {
         self.primitives.insert(primitive.to_owned());
         for &r in instances {
-            self.resources.entry(m.top_with_bundle(r)).or_default().extend(places);
+            self.resources.entry(whole(m, r)).or_default().extend(places);
         }
         let is_deleted = instances.iter().all(|&r| m[r].is(ResourceFlags::REMOVED));
         self.has_deleted |= is_deleted;
@@ -151,7 +151,7 @@ impl Busy {
             // An unfinished action may start or find another copy of what has survived on the node.
             let mut survivors = m[a].node.into_iter().flat_map(|node| survivors::unstoppable(m, node));
             let is_unsafe = action.meta("stonith_action") == Some("on")
-                && survivors.any(|r| self.resources.contains_key(&m.top_with_bundle(r)));
+                && survivors.any(|r| self.resources.contains_key(&whole(m, r)));
             return is_unsafe || (is_fencing && !m.options.concurrent_fencing && !self.fenced.is_empty());
         };
         let arrives = matches!(m[a].task, Task::Start | Task::MigrateTo | Task::MigrateFrom) && uses_capacity(m, r);
@@ -165,7 +165,7 @@ impl Busy {
 pub(super) fn relations(m: &Model) -> FxHashMap<ResourceIx, FxHashSet<ResourceIx>> {
     let mut related = FxHashMap::<_, FxHashSet<_>>::default();
     let mut relate = |a: ResourceIx, b: ResourceIx| {
-        let (a, b) = (m.top_with_bundle(a), m.top_with_bundle(b));
+        let (a, b) = (whole(m, a), whole(m, b));
         if a != b {
             related.entry(a).or_default().insert(b);
             related.entry(b).or_default().insert(a);
@@ -194,24 +194,7 @@ pub(super) fn relations(m: &Model) -> FxHashMap<ResourceIx, FxHashSet<ResourceIx
     for [firsts, thens] in gates.into_values() {
         firsts.iter().for_each(|&first| thens.iter().for_each(|&then| relate(first, then)));
     }
-    relate_surplus(m, &mut related);
     related
-}
-
-/// The surplus of a clone or bundle consists of separate resources. Each has the relations of the whole, and is related
-/// to it and to the others.
-fn relate_surplus(m: &Model, related: &mut FxHashMap<ResourceIx, FxHashSet<ResourceIx>>) {
-    for (collective, surplus) in surplus::by_collective(m) {
-        let mut others = related.get(&collective).cloned().unwrap_or_default();
-        others.insert(collective);
-        for r in surplus {
-            for &other in &others {
-                related.entry(r).or_default().insert(other);
-                related.entry(other).or_default().insert(r);
-            }
-            others.insert(r);
-        }
-    }
 }
 
 /// Whether a resource is a clone whose instances do not depend on each other, and `clone-max` allows its planned
@@ -307,7 +290,7 @@ impl<'a> Search<'a> {
     fn owner(&self, at: usize) -> Option<ResourceIx> {
         let step = &self.graph.steps[at];
         let action = &self.m[action_of(step)];
-        let top = self.m.top_with_bundle(action.resource.filter(|_| step.action.element.kind != ElementKind::Pseudo)?);
+        let top = whole(self.m, action.resource.filter(|_| step.action.element.kind != ElementKind::Pseudo)?);
         let announces_loss = matches!(action.key, ActionKey::Notify { operation: Task::Stop | Task::Demote, .. });
         (!(announces_loss && self.only_fenced.contains(&top))).then_some(top)
     }
@@ -319,7 +302,7 @@ impl<'a> Search<'a> {
         let in_use = busy.nodes.iter().flat_map(|&node| providers(m, node));
         let on_fenced =
             busy.fenced.iter().filter(|&&node| m[node].online()).flat_map(|&node| m[node].active.iter().copied());
-        facts.extend(in_use.chain(on_fenced).map(|r| Fact::Resource(m.top_with_bundle(r))));
+        facts.extend(in_use.chain(on_fenced).map(|r| Fact::Resource(whole(m, r))));
         for (&top, nodes) in &busy.resources {
             if has_independent_instances(m, top, nodes) {
                 let own = self.steps.get(&top).into_iter().flatten().map(|&at| &self.graph.steps[at].action);
@@ -382,7 +365,7 @@ impl<'a> Search<'a> {
         // Until a lost connection is opened again, the resources on its host cannot be relied on.
         let is_lost = |&r: &ResourceIx| action(at).task == Task::Start && !is_open(self.m, r);
         if let Some(host) = action(at).resource.filter(is_lost).and_then(|r| self.m[r].remote_node) {
-            open.extend(self.m[host].active.iter().map(|&r| Fact::Unsettled(self.m.top_with_bundle(r))));
+            open.extend(self.m[host].active.iter().map(|&r| Fact::Unsettled(whole(self.m, r))));
         }
     }
 

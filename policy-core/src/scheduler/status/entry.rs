@@ -1,7 +1,9 @@
 //! One history entry [ST-10].
 
 use super::{active, causes, digest, fail_count, migration, seconds};
-use crate::scheduler::actions::{OnFail, can_be_fenced, clear_failcount, create_op, failure_response};
+use crate::scheduler::actions::{
+    OnFail, can_be_fenced, clear_failcount, create_op, failure_response, mark_for_fencing,
+};
 use crate::scheduler::model::{
     Cause, DeferredCheck, EntryIx, FailedAction, Level, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role,
     Score, Symbol, Task,
@@ -80,6 +82,10 @@ pub(super) fn unpack(m: &mut Model, r: ResourceIx, node: NodeIx, entry: EntryIx,
                 && let Some(c) = m[node].connection.filter(|&c| m[c].is(ResourceFlags::MANAGED))
             {
                 m[c].flags.insert(ResourceFlags::FAILED | ResourceFlags::STOP_IF_FAILED);
+                // The failure of the connection itself was ignored, but nothing can be stopped without it.
+                if m.strict.enabled && m[c].is(ResourceFlags::IGNORE_FAILURE) && m.is_lost(c) {
+                    mark_for_fencing(m, node, "an operation has failed for lack of its connection", false);
+                }
             }
             failed_otherwise(m, &case, accumulated);
         }

@@ -1,6 +1,10 @@
 //! Finds the resource for a name in the history of a node [ST-8.2] [ST-8.3].
 
-use crate::scheduler::model::{Document, HistoryIx, Kind, Model, NodeIx, ResourceFlags, ResourceIx, Symbol, base_name};
+use crate::scheduler::model::{
+    Document, HistoryIx, Kind, Model, NodeIx, ResourceFlags, ResourceIx, Symbol, base_name, sym,
+};
+use cib_core::rules::{is_true, parse_boolean};
+use std::net::IpAddr;
 
 /// The resource for `name` in the history of `node`.
 pub(super) fn resource(m: &mut Model, name: Symbol, node: NodeIx) -> Option<ResourceIx> {
@@ -111,5 +115,37 @@ pub(super) fn removed(m: &mut Model, cib: &Document, history: HistoryIx) -> Opti
         .attrs(h.element)
         .map(|(name, value)| (name.to_owned(), if name == "id" { id.clone() } else { value.to_owned() }))
         .collect();
-    crate::scheduler::config::unpack_removed(m, &attributes)
+    let r = crate::scheduler::config::unpack_removed(m, &attributes)?;
+    // The flags of the counterpart may be due to its own node or failures.
+    if let Some(configured) = m.counterpart(r) {
+        let maintenance = is_true(m.meta(configured, sym::MAINTENANCE));
+        if maintenance {
+            m[r].flags.insert(ResourceFlags::MAINTENANCE);
+        }
+        if maintenance || m.meta(configured, sym::IS_MANAGED).and_then(parse_boolean) == Some(false) {
+            m[r].flags.remove(ResourceFlags::MANAGED);
+        }
+    }
+    Some(r)
+}
+
+impl Model {
+    /// For a primitive beyond `clone-max` of a unique clone or `replicas` of a bundle, the same one in the first
+    /// instance or replica.
+    pub(crate) fn counterpart(&self, r: ResourceIx) -> Option<ResourceIx> {
+        let id = (self[r].is(ResourceFlags::REMOVED) && self[r].parent.is_none()).then(|| self.id(r))?;
+        let is_part = |&it: &ResourceIx| self[it].is_primitive() && self[it].parent.is_some();
+        let find = |id: String| self.resource(id.as_str()).filter(is_part);
+        let numbered = || {
+            let (name, _) = id.rsplit_once('-').filter(|(_, number)| number.parse::<u32>().is_ok())?;
+            find(format!("{name}-0")).filter(|&it| self.in_bundle(it))
+        };
+        let address = || {
+            let (bundle, _) = id.rsplit_once("-ip-").filter(|(_, address)| address.parse::<IpAddr>().is_ok())?;
+            self[self.resource(bundle)?].bundle()?.replicas.first()?.ip
+        };
+        // The primitive of a replica has no number in the history.
+        let instance = find(format!("{}:0", base_name(id))).filter(|&it| id.contains(':') || self.in_bundle(it));
+        instance.or_else(numbered).or_else(address)
+    }
 }

@@ -1,8 +1,9 @@
 //! Remote and guest nodes [ST-6].
 
-use super::{NodeState, Status};
+use super::{NodeState, Status, active_range, order};
+use crate::scheduler::actions::histories;
 use crate::scheduler::config::add_attributes;
-use crate::scheduler::model::{Model, NodeFlags, NodeIx, Resource, ResourceFlags, Role, sym};
+use crate::scheduler::model::{Entry, Model, NodeFlags, NodeIx, Resource, ResourceFlags, ResourceIx, Role, sym};
 use cib_core::rules::{integer_with_minimum, is_true, parse_boolean};
 
 /// The attribute of a `node_state` that repeats `node_fenced` if the planner may rely on that.
@@ -26,6 +27,16 @@ pub(super) fn read_fencing(m: &mut Model, status: &Status<'_>, state: &NodeState
 /// Whether a configured remote host or guest has been neither connected nor fenced. A deleted one loses its status.
 pub(crate) fn is_unseen(m: &Model, node: NodeIx) -> bool {
     m[node].connection.is_some_and(|it| !m[it].is(ResourceFlags::REMOVED)) && !m.strict.seen_remotes.contains(&node)
+}
+
+impl Model {
+    /// Whether a connection counts as active, but its monitor has failed, so that it carries no operations.
+    pub(crate) fn is_lost(&self, connection: ResourceIx) -> bool {
+        let has_failed = |e: &Entry| e.interval_ms > 0 && e.call_id >= 0 && e.rc != Some(e.expected);
+        let ends_in_failure = |h| active_range(self, &order::sorted(self, h)).iter().any(|&e| has_failed(&self[e]));
+        self[connection].is(ResourceFlags::FAILED)
+            && matches!(self[connection].active[..], [member] if histories(self, connection, member).any(ends_in_failure))
+    }
 }
 
 /// Decides whether the node is up, by its connection and launcher [ST-6.2].
