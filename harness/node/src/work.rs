@@ -1,7 +1,6 @@
 //! Long computations on a snapshot. A driver can run them in another thread while everything else continues.
 
-use crate::membership::Quorum;
-use crate::schedule::{PlanError, plan, prepare_and_plan};
+use crate::schedule::{Leaving, PlanError, plan, prepare_and_plan};
 use crate::{Plan, Reply};
 use cib_core::cib::{Cib, Code, Request};
 use cib_core::xml::Document;
@@ -23,7 +22,7 @@ pub(crate) enum Task {
         stored: Document,
         context: PlanContext,
         options: Options,
-        quorum: Option<Quorum>,
+        leaving: Option<Leaving>,
     },
     /// A CIB query.
     Query { number: u64, cib: Arc<Cib>, request: Box<Request> },
@@ -84,8 +83,8 @@ impl Work {
     /// Runs the computation. The same work always gives the same result.
     pub fn perform(self) -> Done {
         Done(match self.0 {
-            Task::Schedule { request, stored, context, options, quorum } => {
-                let plan = Box::new(plan(stored, &request, context, &options, quorum.as_ref()));
+            Task::Schedule { request, stored, context, options, leaving } => {
+                let plan = Box::new(plan(stored, &request, context, &options, leaving.as_ref()));
                 Outcome::Schedule { request, plan }
             }
             Task::Query { number, cib, request } => {

@@ -117,8 +117,7 @@ fn known_defect_scenarios_fail_as_stated() {
 
 /// The statements of a scenario cannot forbid a line of the log.
 #[test]
-#[should_panic(expected = "vm might be active on 2 nodes")]
-fn known_defect_a_change_while_a_migration_stops_its_source_logs_an_error() {
+fn a_change_while_a_migration_stops_its_source_logs_no_error() {
     let scenario = r#"
 nodes n1 n2 n3
 configure {

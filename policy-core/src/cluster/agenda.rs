@@ -243,7 +243,7 @@ impl Agenda {
             let inputs = task.inputs.iter().copied().filter(|it| task.stage == Stage::Waiting && is_listed(it));
             graph::Step::new(task.priority, task.action.clone(), inputs.collect())
         });
-        CompactGraph { header, steps: steps.collect(), others: Vec::new() }
+        CompactGraph { header, steps: steps.collect(), ..CompactGraph::default() }
     }
 
     /// The tasks that have not begun.

@@ -39,6 +39,7 @@ pub mod status;
 mod strict;
 mod survivors;
 
+pub use placement::switchovers::Switchover;
 #[doc(hidden)]
 pub use planner::reprobes::Reprobes;
 pub use planner::{PlanContext, TransitionPlan, plan_transition};

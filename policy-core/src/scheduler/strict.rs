@@ -27,6 +27,7 @@ pub(crate) struct Strict {
     pub(super) newcomers: BTreeSet<String>,
     /// The instances that hold what their resources have given up.
     pub(super) outdated: Vec<super::holdings::Outdated>,
+    pub(super) switchovers: Vec<super::Switchover>,
     pub(super) revisions: Revisions,
     /// The placements to keep, where they exist and are allowed.
     pub(super) pins: Placements,

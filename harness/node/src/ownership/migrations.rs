@@ -119,6 +119,20 @@ impl Ownership {
         self.hidden_migrations.open = hidden;
     }
 
+    /// The source and target of each migration that has not ended, unless a fencing of that source has failed.
+    pub(crate) fn open_migrations(&self, cx: &Context<'_>) -> Vec<[String; 2]> {
+        let (record, awaited) = (&self.record, &self.hidden_migrations.awaited);
+        let mut found = Vec::new();
+        for (resource, target) in record.targets().filter(|(resource, to)| record.has_source(resource, to)) {
+            if self.is_shared() && awaited.get(&(resource.clone(), target.clone())).is_none_or(|it| !it.fencing_failed)
+            {
+                let sources = record.owners(resource).filter(|&it| it != target);
+                found.extend(sources.map(|source| [source, target].map(|it| name_of_machine(cx, it))));
+            }
+        }
+        found
+    }
+
     /// Leaves the shutdowns of a plan to a later one, if a resource may still arrive on a leaving node. It would stay
     /// active there, and the node would have to be fenced. The other nodes wait too, because it may need their votes.
     pub(crate) fn keep_migration_targets(&mut self, cx: &Context<'_>, plan: &mut Plan) {

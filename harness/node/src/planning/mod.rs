@@ -4,8 +4,8 @@ use crate::cib::add_node;
 use crate::context::Context;
 use crate::outbox::Outbox;
 use crate::risks::unfenceable;
-use crate::schedule::PlanError;
 use crate::schedule::saved_inputs::Inputs;
+use crate::schedule::{Leaving, PlanError};
 use crate::supervisor::{Notice, Notices};
 use crate::watchdog::Watchdog;
 use crate::work::Task;
@@ -273,19 +273,22 @@ fn strands_members(cx: &Context<'_>, watchdog: &Watchdog, request: &ScheduleRequ
         && watchdog.present_quorum(cx).is_some_and(|quorum| quorum.ends_without(&leaving))
 }
 
-/// The run of the scheduler for a request. `context` has what the ownership record knows.
+/// The run of the scheduler for a request. `context` and `migrations` have what the ownership record knows.
 pub(crate) fn task(
     cx: &Context<'_>,
     watchdog: &Watchdog,
     mut request: ScheduleRequest,
     stored: Document,
     mut context: PlanContext,
+    migrations: Vec<[String; 2]>,
 ) -> Task {
     context.unfinished = cx.controller.unfinished_actions();
+    context.switchovers = cx.controller.switchovers();
     // A coordinator without a watchdog of its own would take the cluster to have no fencing, and manage nothing.
     request.have_watchdog |= watchdog.is_in_use();
     let quorum = watchdog.quorum_for_watchdogs(cx).filter(|_| !request.leaving.is_empty());
-    Task::Schedule { request: Box::new(request), stored, context, options: cx.scheduling(), quorum }
+    let leaving = quorum.map(|quorum| Leaving { quorum, migrations });
+    Task::Schedule { request: Box::new(request), stored, context, options: cx.scheduling(), leaving }
 }
 
 #[cfg(test)]

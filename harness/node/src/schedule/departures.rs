@@ -13,6 +13,14 @@ use policy_core::scheduler::model::{
 };
 use policy_core::{Options, PlanContext, TransitionPlan};
 
+/// What decides whether the shutdowns of a plan may end the quorum.
+#[derive(Clone, Debug)]
+pub(crate) struct Leaving {
+    pub(crate) quorum: Quorum,
+    /// The sources and targets of the migrations that a fencing of the source may yet end.
+    pub(crate) migrations: Vec<[String; 2]>,
+}
+
 /// What follows from the shutdowns of a plan.
 #[derive(Default)]
 pub(super) struct Departure {
@@ -27,7 +35,7 @@ pub(super) fn plan_before_departures(
     request: &ScheduleRequest,
     context: &PlanContext,
     options: &Options,
-    quorum: &Quorum,
+    Leaving { quorum, migrations }: &Leaving,
 ) -> Result<(Document, TransitionPlan, Departure), PlanError> {
     let (input, plan) = prepare_and_plan(stored.clone(), request, context, options)?;
     let m = &plan.model;
@@ -45,7 +53,13 @@ pub(super) fn plan_before_departures(
         planned(Task::Stop).filter(|it| !it.pseudo() && it.node.is_some_and(|node| leaving.contains(&node)));
     let is_draining = stops.any(|it| it.resource.is_some_and(|r| !m[r].is(ResourceFlags::FENCE_DEVICE)));
     // A fencing can be ordered after the shutdowns, and those stops after it.
-    if is_draining && !staying.is_empty() && planned(Task::Stonith).next().is_none() {
+    let can_drain = is_draining && !staying.is_empty() && planned(Task::Stonith).next().is_none();
+    // Without quorum the source could not be fenced, and the resource would arrive after its target has left ([OW-4.4]).
+    let awaits_fencing = |[source, target]: &[String; 2]| {
+        m.node(target).is_some_and(|it| leaving.contains(&it))
+            && planned(Task::Stonith).any(|it| it.node == m.node(source) && it.node != m.dc)
+    };
+    if can_drain || migrations.iter().any(awaits_fencing) {
         return Ok((input, plan, Departure { is_delayed: true, warning }));
     }
     // Replicas that stayed would need an unlimited lease, which outlasts their stop and blocks the next start

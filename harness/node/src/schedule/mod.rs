@@ -4,8 +4,9 @@ mod departures;
 mod failed_probes;
 pub(crate) mod saved_inputs;
 
+pub(crate) use departures::Leaving;
+
 use crate::Series;
-use crate::membership::Quorum;
 use crate::risks::unfenceable;
 use crate::schedule::departures::{Departure, plan_before_departures};
 use crate::schedule::saved_inputs::record_context;
@@ -80,10 +81,10 @@ pub(crate) fn plan(
     request: &ScheduleRequest,
     context: PlanContext,
     options: &Options,
-    quorum: Option<&Quorum>,
+    leaving: Option<&Leaving>,
 ) -> Result<Plan, PlanError> {
-    let (mut input, plan, departure) = match quorum {
-        Some(quorum) => plan_before_departures(stored, request, &context, options, quorum)?,
+    let (mut input, plan, departure) = match leaving {
+        Some(leaving) => plan_before_departures(stored, request, &context, options, leaving)?,
         None => prepare_and_plan(stored, request, &context, options).map(|it| (it.0, it.1, Departure::default()))?,
     };
     let (reprobes, fencings, shutdowns) = (plan.reprobes(), plan.fencing_causes(), plan.blocked_shutdowns());

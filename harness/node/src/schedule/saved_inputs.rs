@@ -62,6 +62,7 @@ pub struct SavedInput {
 /// The attributes of `status` in which an input records its context for tools. No node reads them.
 const NEWCOMERS: &str = "newcomers";
 const REQUIRED_FENCING: &str = "required-fencing";
+const SWITCHOVERS: &str = "switchovers";
 
 /// Records the parts of the context that change decisions. Unfinished actions only delay them.
 pub(super) fn record_context(input: &mut Document, context: &PlanContext) {
@@ -72,18 +73,26 @@ pub(super) fn record_context(input: &mut Document, context: &PlanContext) {
             input.set_attr(status, name, &words.join(" "));
         }
     }
+    if !context.switchovers.is_empty()
+        && let Ok(text) = serde_json::to_string(&context.switchovers)
+    {
+        input.set_attr(status, SWITCHOVERS, &text);
+    }
 }
 
 impl SavedInput {
-    /// The context with which to plan again from a saved input; the default for any other CIB. The required fencing is
-    /// removed from the document, because it does not apply to the states that follow from this plan.
+    /// The context with which to plan again from a saved input; the default for any other CIB. The required fencing and
+    /// the switchovers are removed from the document: they do not apply to the states that follow from this plan.
     pub fn take_context(input: &mut Document) -> PlanContext {
         let mut context = PlanContext::default();
         if let Some(status) = input.child(input.root(), "status") {
             let words = |name| input.attr(status, name).unwrap_or_default().split_whitespace();
             context.newcomers = words(NEWCOMERS).filter_map(|id| id.parse().ok()).collect();
             context.required_fencing = words(REQUIRED_FENCING).map(str::to_owned).collect();
+            context.switchovers =
+                input.attr(status, SWITCHOVERS).and_then(|it| serde_json::from_str(it).ok()).unwrap_or_default();
             input.remove_attr(status, REQUIRED_FENCING);
+            input.remove_attr(status, SWITCHOVERS);
         }
         context
     }

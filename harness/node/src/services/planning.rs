@@ -42,7 +42,8 @@ impl Services {
         let Some(request) = self.with_planning(now, |it, cx, watchdog| it.admit(cx, watchdog, request)) else { return };
         let mut input = self.with_planning(now, |it, cx, _| it.input(cx));
         let context = self.with_ownership(now, |it, cx, _| it.prepare_plan(cx, &mut input));
-        self.offload(now, planning::task(&self.context(now), &self.watchdog, request, input, context));
+        let migrations = self.ownership.open_migrations(&self.context(now));
+        self.offload(now, planning::task(&self.context(now), &self.watchdog, request, input, context, migrations));
     }
 
     /// From now on the driver does long computations, which it gets from [`Services::poll`].

@@ -1,5 +1,5 @@
 //! Checks that a coordinator starts, promotes and migrates nothing on a node whose request to shut down it has seen,
-//! nor on one that it has seen in standby ([CT-12.1] I3).
+//! nor on one that it has seen in standby ([CT-12.1] I3). A migration is judged by what was seen at its `migrate_to`.
 
 use crate::NodeIx;
 use crate::checkers::instances::activates;
@@ -13,6 +13,8 @@ use std::collections::BTreeSet;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Starts {
     seen: FxHashMap<NodeIx, Seen>,
+    /// For each resource, the nodes that were leaving or in standby when its last migration began.
+    excluded: FxHashMap<String, BTreeSet<String>>,
 }
 
 /// What one node has seen.
@@ -43,7 +45,16 @@ impl Starts {
                 self.seen.entry(at).or_default().leaving.insert(node.clone());
                 None
             }
+            Event::Initiating { operation_key, .. } if let Some(r) = operation_key.strip_suffix("_migrate_to_0") => {
+                let seen = self.seen.entry(at).or_default();
+                self.excluded.insert(r.to_owned(), seen.leaving.union(&seen.standby).cloned().collect());
+                None
+            }
             Event::Initiating { task, operation_key, node, .. } if activates(task) => {
+                let excluded = operation_key.strip_suffix("_migrate_from_0").and_then(|r| self.excluded.get(r));
+                if excluded.is_some_and(|nodes| !nodes.contains(node)) {
+                    return None;
+                }
                 let seen = self.seen.entry(at).or_default();
                 if seen.standby.contains(node) {
                     seen.asked.push((node.clone(), operation_key.clone()));

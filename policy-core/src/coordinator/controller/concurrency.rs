@@ -3,6 +3,7 @@
 use super::fsa::{Acts, Input};
 use super::{Abort, Controller, State, Timer, Transitions};
 use crate::coordinator::transition::{Completion, Transition};
+use crate::scheduler::Switchover;
 use crate::scheduler::graph::Action;
 use std::time::Duration;
 
@@ -27,6 +28,12 @@ impl Controller {
     /// The actions of earlier transitions that are in flight, or can still start.
     pub fn unfinished_actions(&self) -> Vec<Action> {
         self.superseded().flat_map(Transition::unfinished).cloned().collect()
+    }
+
+    /// The switchovers that the next plan has to finish. A driver passes them to the planner, as
+    /// [`PlanContext::switchovers`](crate::PlanContext::switchovers).
+    pub fn switchovers(&self) -> Vec<Switchover> {
+        self.coordinating.iter().flat_map(|role| role.calculation().switchovers()).cloned().collect()
     }
 
     pub(super) fn runs_concurrently(&self) -> bool {

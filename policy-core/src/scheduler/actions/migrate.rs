@@ -1,9 +1,15 @@
 //! Live migration `[AC-12]`.
 
-use super::create::{create_op, set_meta};
-use crate::scheduler::model::{ActionFlags, Kinds, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Task};
+use super::create::{create_op, first, set_meta};
+use crate::scheduler::graph::{self, CompactGraph, Step};
+use crate::scheduler::model::{
+    ActionFlags, ActionIx, Kind, Kinds, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Task,
+};
 use crate::scheduler::ordering::order;
-use crate::scheduler::planner::{Level, Revision};
+use crate::scheduler::planner::{Level, Revision, ordered_pairs};
+use crate::scheduler::status::digest::{self, Match};
+use crate::scheduler::survivors::instances;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Whether a moving resource may be migrated `[AC-12.1]`.
 pub(super) fn may_migrate(m: &Model, r: ResourceIx, from: Option<NodeIx>, to: Option<NodeIx>) -> bool {
@@ -47,13 +53,100 @@ pub(super) fn migrate(m: &mut Model, r: ResourceIx, from: NodeIx, to: NodeIx) {
     }
     order(m, (r, Task::MigrateFrom), (r, Task::Stop), chain);
     order(m, (r, Task::MigrateFrom), (r, Task::Start), chain | Kinds::ELSE_REAL);
-    let (source, target) = (m[from].name, m[to].name);
-    let (source_name, target_name) = (m.symbols.intern("migrate_source"), m.symbols.intern("migrate_target"));
     for a in [migrate_to, Some(migrate_from)].into_iter().flatten() {
-        m[a].meta.set(source_name, source);
-        m[a].meta.set(target_name, target);
+        set_ends(m, a, from, to);
     }
     if let Some(migrate_to) = migrate_to.filter(|_| !m[r].is(ResourceFlags::REMOTE_CONNECTION)) {
         set_meta(m, migrate_to, "record-pending", "true");
     }
+}
+
+fn set_ends(m: &mut Model, a: ActionIx, source: NodeIx, target: NodeIx) {
+    for (name, node) in [("migrate_source", source), ("migrate_target", target)] {
+        let (name, value) = (m.symbols.intern(name), m[node].name);
+        m[a].meta.set(name, value);
+    }
+}
+
+/// Adds to a decided graph the next step of each half-done migration that it would break off ([CT-5.17]), and returns
+/// their ids. They have no inputs, so all that is related to them has to be left to the next plan.
+pub(crate) fn finish_migrations(m: &mut Model, graph: &mut CompactGraph) -> BTreeSet<u32> {
+    let all = (0..m.resources.len()).map(ResourceIx::new);
+    let departures: Vec<_> = all.filter_map(|r| Some((r, m[r].departure?))).collect();
+    let mut ids = BTreeSet::new();
+    if departures.is_empty() {
+        return ids;
+    }
+    let mut prerequisites = BTreeMap::<_, Vec<_>>::new();
+    ordered_pairs(m).into_iter().for_each(|(first, then)| prerequisites.entry(then).or_default().push(first));
+    for (r, (entry, source, target)) in departures {
+        let mut needed = prerequisites.get(&m.top(r)).into_iter().flatten().copied().chain([m.top(r)]);
+        if !may_finish(m, r, [source, target])
+            || needed.any(|it| is_broken(m, it, target))
+            || digest::compare(m, r, source, entry) != Match::Same
+        {
+            continue;
+        }
+        let Some(a) = next_step(m, r, source, target) else { continue };
+        m[a].flags.insert(ActionFlags::IN_GRAPH);
+        graph.steps.retain(|step| step.action.element.id != a.number());
+        graph.steps.push(Step::new(m[r].priority.max(0), graph::action(m, a), Vec::new()));
+        ids.insert(a.number());
+    }
+    ids
+}
+
+/// Whether a final graph has one of the last two steps of a migration that an earlier one has begun.
+pub(crate) fn ends_migration(m: &Model, graph: &CompactGraph) -> bool {
+    let mut actions = graph.steps.iter().map(|step| &m[ActionIx::new(step.action.element.id as usize - 1)]);
+    actions.any(|it| {
+        matches!(it.task, Task::MigrateFrom | Task::Stop)
+            && !it.pseudo()
+            && it.resource.is_some_and(|r| m[r].departure.is_some())
+    })
+}
+
+fn is_up(m: &Model, node: NodeIx) -> bool {
+    m[node].online() && !m[node].flags.any(NodeFlags::UNCLEAN | NodeFlags::REMOTE_RESET | NodeFlags::MAINTENANCE)
+}
+
+/// Whether a resource is healthy, is to keep running, and both ends of its migration can be told what to do.
+fn may_finish(m: &Model, r: ResourceIx, ends: [NodeIx; 2]) -> bool {
+    let is_open = |connection: ResourceIx| {
+        !m[connection].is(ResourceFlags::FAILED) && matches!(m[connection].active[..], [member] if is_up(m, member))
+    };
+    let is_usable = |node: NodeIx| is_up(m, node) && m[node].connection.is_none_or(is_open);
+    let keeps_running =
+        |r: ResourceIx| m[r].assigned.is_some() && first(m, r, Task::Start, None).is_some_and(|a| m[a].runnable());
+    m.has_or_ignores_quorum()
+        && m[r].is(ResourceFlags::MANAGED)
+        && !m[r].flags.any(ResourceFlags::START_PENDING | ResourceFlags::BLOCKED | ResourceFlags::REMOVED)
+        && m[r].active.iter().all(|node| ends.contains(node))
+        && ends.into_iter().all(is_usable)
+        && instances(m, r).any(keeps_running)
+}
+
+/// Whether a part of a top-level resource has failed or is lost. Of a clone, only the instance on the node counts.
+fn is_broken(m: &Model, top: ResourceIx, node: NodeIx) -> bool {
+    m.leaves(top).into_iter().any(|r| {
+        let mut nodes = m[r].active.iter().copied().filter(|&it| it == node || m[top].kind() < Kind::Clone);
+        nodes.any(|it| m[it].unclean() || m.has_failed_on(r, it))
+    })
+}
+
+/// The `migrate_from` or the stop on the source, unless the plan goes on with the migration by itself.
+fn next_step(m: &mut Model, r: ResourceIx, source: NodeIx, target: NodeIx) -> Option<ActionIx> {
+    if m[r].dangling.contains(&source) {
+        let is_planned = |&a: &ActionIx| m[a].flags.has(ActionFlags::IN_GRAPH);
+        let mut stops = instances(m, r).filter_map(|it| first(m, it, Task::Stop, Some(target)));
+        let leaves_again = stops.any(|a| is_planned(&a));
+        return first(m, r, Task::Stop, Some(source)).filter(|a| leaves_again && is_planned(a));
+    }
+    // An ordering can have created one that is part of no migration.
+    let continues = |a: ActionIx| m[a].flags.has(ActionFlags::MIGRATABLE);
+    (!first(m, r, Task::MigrateFrom, Some(target)).is_some_and(continues)).then(|| {
+        let a = create_op(m, r, Task::MigrateFrom, Some(target), false);
+        set_ends(m, a, source, target);
+        a
+    })
 }

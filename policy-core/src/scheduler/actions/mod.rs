@@ -22,6 +22,7 @@ pub(crate) use create::{
 pub(crate) use fence::{can_be_fenced, clear_failcount, launcher, mark_for_fencing};
 pub(crate) use implicit::load_stopped_key;
 pub(crate) use implicit::{implicit, implicit_of};
+pub(crate) use migrate::{ends_migration, finish_migrations};
 pub(crate) use operation::{OnFail, failure_response, may_ignore_failure, readable_interval};
 pub use operation::{find as find_op, meta as op_meta};
 pub(crate) use probe::{histories, is_discoverable, is_probed_at_once, may_be_active};

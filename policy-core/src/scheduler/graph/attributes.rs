@@ -11,7 +11,7 @@ use crate::scheduler::model::{
 use crate::scheduler::status::digest;
 
 /// The action for its synapse.
-pub(super) fn action(m: &mut Model, a: ActionIx) -> Action {
+pub(crate) fn action(m: &mut Model, a: ActionIx) -> Action {
     let element = element(m, a);
     let placed = element.node.is_some();
     let real = element.kind != ElementKind::Pseudo;

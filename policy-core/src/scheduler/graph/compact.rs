@@ -1,6 +1,7 @@
 //! The graph with each action written once.
 
 use super::{Action, Element, Graph, Header, Synapse};
+use crate::scheduler::Switchover;
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
@@ -34,6 +35,12 @@ pub struct CompactGraph {
     /// Actions that steps wait for, but that are not steps themselves, by ascending action id. They never end
     /// `[OR-9.3]`.
     pub others: Vec<Element>,
+    /// The switchovers that the next plan has to finish, if this one is aborted.
+    #[serde(skip)]
+    pub(crate) switchovers: Vec<Switchover>,
+    /// Whether it finishes a move that may no longer be wanted, so that another plan has to follow.
+    #[serde(skip)]
+    pub(crate) needs_next_plan: bool,
 }
 
 /// One action with its inputs.
@@ -94,7 +101,7 @@ impl From<Graph> for CompactGraph {
             }
             steps.push(Step { priority: synapse.priority, action: synapse.action, inputs });
         }
-        Self { header: graph.header, steps, others: others.into_values().collect() }
+        Self { header: graph.header, steps, others: others.into_values().collect(), ..Self::default() }
     }
 }
 

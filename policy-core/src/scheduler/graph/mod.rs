@@ -15,7 +15,7 @@ pub(crate) mod sequence;
 mod steps;
 mod xml;
 
-pub(crate) use attributes::maintenance;
+pub(crate) use attributes::{action, maintenance};
 pub use build::{build, build_compact};
 pub(crate) use compact::Steps;
 pub use compact::{CompactGraph, Step};

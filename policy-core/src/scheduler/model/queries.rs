@@ -273,6 +273,11 @@ impl Model {
         }
     }
 
+    /// Whether the partition has quorum, or acts as if it had.
+    pub(crate) fn has_or_ignores_quorum(&self) -> bool {
+        self.quorate || self.options.no_quorum_policy == super::QuorumPolicy::Ignore
+    }
+
     /// The current node: one of the active nodes [ST-18.4].
     #[must_use]
     pub fn current_node(&self, resource: ResourceIx) -> Option<NodeIx> {

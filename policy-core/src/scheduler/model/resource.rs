@@ -225,6 +225,8 @@ pub struct Resource {
     pub partial_source: Option<NodeIx>,
     /// Sources of migrations that were not stopped there; the newest first.
     pub dangling: Vec<NodeIx>,
+    /// In strict planning, the successful `migrate_to` of a migration that has not ended, with its source and target.
+    pub(crate) departure: Option<(super::EntryIx, NodeIx, NodeIx)>,
     /// The node to which a shutdown lock binds it.
     pub lock_node: Option<NodeIx>,
     /// When the lock began.
@@ -288,6 +290,7 @@ impl Resource {
             partial_target: None,
             partial_source: None,
             dangling: Vec::new(),
+            departure: None,
             lock_node: None,
             lock_time: 0,
             launcher: None,

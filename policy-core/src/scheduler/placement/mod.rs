@@ -25,6 +25,7 @@ pub(crate) mod queries;
 mod read_colocation;
 mod read_location;
 mod scores;
+pub(super) mod switchovers;
 mod trace;
 mod utilization;
 

@@ -4,7 +4,7 @@ use super::primitive::assign_to;
 use super::queries::{available_with_score, host_of};
 use super::utilization::{charge, fits};
 use crate::scheduler::model::{
-    Cause, Model, NodeIx, NodeKind, PlacementStrategy, ResourceFlags, ResourceIx, Role, Score, Symbol,
+    Cause, Model, NodeFlags, NodeIx, NodeKind, PlacementStrategy, ResourceFlags, ResourceIx, Role, Score, Symbol,
 };
 use crate::scheduler::planner::{Level, Revision};
 use std::collections::{BTreeMap, BTreeSet};
@@ -52,7 +52,10 @@ pub(super) fn prepare(m: &mut Model) {
     // A pin holds a whole group.
     let unit = |m: &Model, r: ResourceIx| m[r].parent.filter(|&parent| m[parent].group().is_some()).unwrap_or(r);
     let named = homes.iter().filter(|&&(r, node)| {
-        m.strict.pins.contains(&placement(m, r, Level::Active, node)) || m.is_revised(Revision::Reserve(r))
+        // What has just arrived stays, so that the rest of its group follows it.
+        m[r].departure.is_some_and(|(_, source, _)| m[source].online() && !m[source].is(NodeFlags::MAINTENANCE))
+            || m.strict.pins.contains(&placement(m, r, Level::Active, node))
+            || m.is_revised(Revision::Reserve(r))
     });
     let units: BTreeSet<_> = named.map(|&(r, node)| (unit(m, r), node)).collect();
     for (r, node) in homes {

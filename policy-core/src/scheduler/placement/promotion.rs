@@ -84,7 +84,7 @@ fn counts_on(m: &Model, r: ResourceIx, node: NodeIx, instance_nodes: &InstanceNo
 }
 
 /// The text of the promotion score [CL-7.2] steps 2 and 3.
-fn promotion_attribute(m: &Model, r: ResourceIx, node: NodeIx) -> Option<&str> {
+pub(super) fn promotion_attribute(m: &Model, r: ResourceIx, node: NodeIx) -> Option<&str> {
     let resource = &m[r];
     let host = m[node].is_guest()
         && m.meta(r, sym::CONTAINER_ATTRIBUTE_TARGET).is_some_and(|target| target.eq_ignore_ascii_case("host"));
@@ -207,6 +207,7 @@ fn order_by_promotion(m: &mut Model, clone: ResourceIx) {
     }
     merge_promoted_dependents(m, clone);
     ban_without_ticket(m, clone);
+    let switchovers = super::switchovers::targets(m, clone);
     for at in 0..m[clone].children.len() {
         let instance = m[clone].children[at];
         let node = m.assigned_location(instance);
@@ -216,7 +217,11 @@ fn order_by_promotion(m: &mut Model, clone: ResourceIx) {
             _ if !managed && m.next_role(instance) == Role::Promoted => Score::INFINITY.value(),
             None => Score::NEG_INFINITY.value(),
             Some(_) if old < 0 => old,
-            Some(node) => m[clone].table.score(node).map_or(old, Score::value),
+            Some(node) => match m[clone].table.score(node).map_or(old, Score::value) {
+                // Only a mandatory preference for another node outranks a switchover.
+                score @ 0.. if switchovers.contains(&node) => score.max(Score::INFINITY.value() - 1),
+                score => score,
+            },
         };
         if let Some(node) = node {
             super::pins::correct_promotion(m, instance, node);

@@ -17,7 +17,7 @@ fn disconnected_guests(m: &Model) -> impl Iterator<Item = NodeIx> {
 /// model of `prepared` before any decision.
 ///
 /// The scheduler would restart a guest with active resources. Without its history, it connects and probes them. That is
-/// done only if nothing has failed, and the resulting plan probes each of them.
+/// done only if nothing has failed, and the resulting plan probes each of them or migrates the guest.
 #[must_use]
 pub(super) fn reconnect_guests(prepared: &Document, read: &Model, options: &Options) -> Option<Document> {
     let is_closed = |c: ResourceIx| read[c].active.is_empty() && read.failed.iter().all(|failed| failed.resource != c);
@@ -28,8 +28,11 @@ pub(super) fn reconnect_guests(prepared: &Document, read: &Model, options: &Opti
         let graph = Model::read_with(&cib, options, |strict| strict.inherit(&read.strict)).ok()?.decide_compact();
         let probes: BTreeSet<(&str, &str)> = graph.steps.iter().filter_map(probed).collect();
         let is_probed = |guest, r| probes.contains(&(read.node_name(guest), read.text(read.history_name(r))));
+        let arrivals = graph.steps.iter().map(|step| &step.action).filter(|it| it.is_migration());
+        let migrated: BTreeSet<&str> = arrivals.filter_map(|it| Some(it.primitive.as_ref()?.id.as_str())).collect();
+        let migrates = |guest| launcher(read, guest).is_some_and(|r| migrated.contains(read.id(r)));
         let before = guests.len();
-        guests.retain(|&guest| read[guest].active.iter().all(|&r| is_probed(guest, r)));
+        guests.retain(|&guest| migrates(guest) || read[guest].active.iter().all(|&r| is_probed(guest, r)));
         if guests.len() == before {
             return Some(cib);
         }

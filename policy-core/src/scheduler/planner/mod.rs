@@ -41,9 +41,10 @@ pub(super) use revisions::{Revisions, revise_actions};
 pub(super) use urgency::{must_end_despite, without_ticket};
 pub(crate) use withhold::pending_actions;
 
+use super::actions::{ends_migration, finish_migrations};
 use super::graph::{Action, CompactGraph};
 use super::model::{ActionKey, Document, Model, ResourceIx, Role};
-use super::placement::pins::Placements;
+use super::placement::{pins::Placements, switchovers};
 use super::prepare::exclude_newcomers;
 use super::{Error, Options};
 use guests::reconnect_guests;
@@ -64,6 +65,8 @@ pub struct PlanContext {
     pub required_fencing: Vec<String>,
     /// The actions of earlier transitions that have not ended. What depends on them is left out ([CT-5.16]).
     pub unfinished: Vec<Action>,
+    /// The switchovers that the last plan has passed on ([CT-5.17]).
+    pub switchovers: Vec<super::Switchover>,
     /// The instances that hold a disk or address which their resources have given up ([OW-12]).
     #[doc(hidden)]
     pub outdated: Vec<super::holdings::Outdated>,
@@ -144,6 +147,7 @@ impl Planner<'_> {
             strict.enabled = true;
             strict.fencing.extend(self.context.required_fencing.iter().cloned());
             strict.outdated.clone_from(&self.context.outdated);
+            strict.switchovers.clone_from(&self.context.switchovers);
             strict.pins.clone_from(pins);
             strict.revisions = revisions;
             strict.reprobes = reprobes::Reprobes::read(cib);
@@ -193,8 +197,21 @@ impl Draft {
         if !safeguards.postponed.is_empty() {
             safeguards.skip_needless_reprobes(&mut model, &graph);
         }
+        // The steps that finish migrations wait for unfinished actions, and then count as such themselves.
+        let (ids, mut finishing) = (finish_migrations(&mut model, &mut graph), Vec::new());
         safeguards.withhold(&model, &graph, unfinished);
+        if !ids.is_empty() {
+            let mut allowed = graph.clone();
+            safeguards.apply(&mut allowed);
+            finishing.extend(allowed.steps.into_iter().filter(|step| ids.contains(&step.action.element.id)));
+            let all = unfinished.iter().chain(finishing.iter().map(|step| &step.action));
+            safeguards.withhold(&model, &graph, &Vec::from_iter(all.cloned()));
+        }
         safeguards.apply(&mut graph);
+        graph.steps.retain(|step| !ids.contains(&step.action.element.id));
+        graph.steps.append(&mut finishing);
+        graph.needs_next_plan = ends_migration(&model, &graph);
+        switchovers::pass_on(&model, unfinished, &mut graph);
         graph.header.recheck_by = model.next_expiry();
         let Safeguards { blocked, reasons, postponed, pending, cycles, .. } = safeguards;
         let mut reasons = Vec::from_iter(reasons.into_iter().map(|it| it.1).chain(postponed.values().cloned()));

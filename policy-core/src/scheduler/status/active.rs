@@ -29,7 +29,10 @@ pub(super) fn add(m: &mut Model, r: ResourceIx, node: NodeIx, failed: bool) {
         }
         return;
     }
-    if m[r].is_primitive() && m.active_count(r) > 1 {
+    // The two ends of a migration are one copy.
+    let ends = [m[r].partial_source, m[r].partial_target];
+    let is_migrating = m.strict.enabled && m[r].active.iter().all(|&it| ends.contains(&Some(it)));
+    if m[r].is_primitive() && m.active_count(r) > 1 && !is_migrating {
         multiply_active(m, r);
     }
     if let Some(parent) = m[r].parent {

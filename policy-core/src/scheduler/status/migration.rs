@@ -71,8 +71,9 @@ fn is_superseded(m: &Model, case: &Case, node: Symbol) -> bool {
 }
 
 /// Recovers an anonymous instance whose source has not been stopped after its migration. The history of the target
-/// belongs to another instance, so the migration cannot be continued.
+/// belongs to another instance, so placement cannot continue the migration.
 fn recover_anonymous(m: &mut Model, case: &Case, target: Symbol) {
+    note_departure(m, case, target);
     if is_superseded(m, case, target) {
         m[case.r].role = Role::Stopped;
         return dangle(m, case);
@@ -81,7 +82,15 @@ fn recover_anonymous(m: &mut Model, case: &Case, target: Symbol) {
     fail(m, case.r);
     suspect(m, case, target);
     if let Some(node) = online_node(m, target) {
+        begin_partial(m, case, case.node, node);
         add_active(m, case, node, true);
+    }
+}
+
+/// Records a migration that can be finished ([CT-5.17]). A connection stays open on its source, so it needs no such care.
+fn note_departure(m: &mut Model, case: &Case, target: Symbol) {
+    if m.strict.enabled && !m[case.r].is(ResourceFlags::REMOTE_CONNECTION) {
+        m[case.r].departure = m.node(m.text(target)).map(|target| (case.entry, case.node, target));
     }
 }
 
@@ -108,12 +117,19 @@ pub(in crate::scheduler) fn has_lost_migration_target(m: &Model, r: ResourceIx) 
     open_migration_targets(m, r).any(|it| m.node(m.text(it)).is_none_or(|node| !m[node].online() || m[node].unclean()))
 }
 
+impl Model {
+    /// Whether an operation of a resource has failed on a node since its last start or stop there.
+    pub(in crate::scheduler) fn has_failed_on(&self, r: ResourceIx, node: NodeIx) -> bool {
+        let histories = self.histories_of(self[node].name, self.history_name(r));
+        let mut failures = self.failed.iter().filter(|it| it.resource == r && it.node == node);
+        failures.any(|it| !has_newer_change(self, histories, it.entry))
+    }
+}
+
 /// Whether a resource that counts as active on a node may not be running there: a migration of it is unfinished, or an
 /// operation has failed there since its last start.
 pub(in crate::scheduler) fn may_not_be_running(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
-    let histories = m.histories_of(m[node].name, m.history_name(r));
-    let mut failures = m.failed.iter().filter(|it| it.resource == r && it.node == node);
-    open_migration_targets(m, r).next().is_some() || failures.any(|it| !has_newer_change(m, histories, it.entry))
+    open_migration_targets(m, r).next().is_some() || m.has_failed_on(r, node)
 }
 
 fn not_running_after(m: &Model, case: &Case, node: Symbol, entry: EntryIx) -> bool {
@@ -182,10 +198,8 @@ pub(super) fn recover_on_remote_nodes(m: &mut Model) {
             fail(m, r);
             continue;
         }
-        if !m[r].active.contains(&target) {
-            super::active::add(m, r, target, false);
-        }
         (m[r].partial_source, m[r].partial_target) = (Some(source), Some(target));
+        super::active::add(m, r, target, false);
     }
     for (r, node) in std::mem::take(&mut m.strict.migration_ends) {
         if (m[node].online() || m[node].unclean()) && !m[r].active.contains(&node) {
@@ -220,6 +234,17 @@ fn ends_handover(m: &mut Model, case: &Case, target: Symbol, from: Option<EntryI
     true
 }
 
+/// Whether a migration lacks only the result of the stop on its source.
+fn is_stopping_source(m: &Model, case: &Case, target: Symbol, from: Option<EntryIx>) -> bool {
+    let has_arrived = |from: EntryIx| {
+        m[from].rc == Some(0) && m[from].status == Some(status::DONE) && !non_monitor_after(m, case, target, from)
+    };
+    let mut entries = histories(m, case, m[case.node].name).iter().flat_map(|&h| m[h].entries());
+    m.strict.enabled
+        && from.is_some_and(has_arrived)
+        && entries.any(|e| m[e].task == Some(Task::Stop) && m[e].status == Some(status::PENDING))
+}
+
 /// [ST-11.2]
 pub(super) fn migrate_to_succeeded(m: &mut Model, case: &Case) {
     let Some((source, target)) = ends(m, case, |m, c| m[c.entry].migrate_source) else { return };
@@ -227,7 +252,8 @@ pub(super) fn migrate_to_succeeded(m: &mut Model, case: &Case) {
     let from = from.filter(|&from| !is_outdated(m, case, target, from));
     // A source that a later probe has found empty is never stopped.
     let is_vacated = m.strict.enabled && from.is_none() && not_running_after(m, case, source, case.entry);
-    let source_newer = is_vacated || non_monitor_after(m, case, source, case.entry);
+    let source_newer =
+        is_vacated || (non_monitor_after(m, case, source, case.entry) && !is_stopping_source(m, case, target, from));
     let has_arrived = from.is_some() || (m.strict.enabled && is_found_running(m, case, target));
     // Only the target itself opens a connection, so its own history says whether it has one.
     let is_connection = m.strict.enabled && m[case.r].is(ResourceFlags::REMOTE_CONNECTION);
@@ -245,6 +271,9 @@ pub(super) fn migrate_to_succeeded(m: &mut Model, case: &Case) {
     let target_newer = newer_state_after(m, case, target, Some(case.entry), from);
     if source_newer && target_newer {
         return;
+    }
+    if !source_newer && !target_newer && !unknown_on(m, case, target) {
+        note_departure(m, case, target);
     }
     if rc == 0 && from_status == status::DONE {
         m[case.r].role = Role::Stopped;
@@ -269,10 +298,10 @@ pub(super) fn migrate_to_succeeded(m: &mut Model, case: &Case) {
     }
     match active_on_target {
         Some(node) => {
-            add_active(m, case, node, false);
             if let Some(source) = online_node(m, source) {
                 begin_partial(m, case, source, node);
             }
+            add_active(m, case, node, false);
         }
         None if !source_newer => match online_node(m, source).zip(unread_node(m, target)) {
             Some((from, to)) if !target_newer && !unknown_on(m, case, target) => {

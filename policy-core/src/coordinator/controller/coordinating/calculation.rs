@@ -1,5 +1,6 @@
 //! The request to the scheduler, and its answer ([CT-5.1]).
 
+use crate::scheduler::Switchover;
 use crate::scheduler::graph::CompactGraph;
 
 /// At most one request counts: the last, until its graph is accepted or an abort makes it obsolete.
@@ -11,6 +12,8 @@ pub(crate) struct Calculation {
     answer: Option<(u64, CompactGraph, String)>,
     /// When the last accepted plan has to be recomputed, even if it was not carried out, in seconds since 1970.
     expires: Option<i64>,
+    /// The switchovers that the last accepted plan passes on.
+    switchovers: Vec<Switchover>,
 }
 
 impl Calculation {
@@ -52,6 +55,11 @@ impl Calculation {
         debug_assert!(self.expects(reference), "the obsolete graph {reference} is accepted");
         self.expected = None;
         self.expires = graph.header.recheck_by;
+        self.switchovers.clone_from(&graph.switchovers);
+    }
+
+    pub(crate) fn switchovers(&self) -> &[Switchover] {
+        &self.switchovers
     }
 
     pub(crate) fn expires(&self) -> Option<i64> {

@@ -16,7 +16,7 @@ pub(super) use failcounts::COUNT_TIMEOUT;
 pub(super) use transitions::{ActionRef, Advance, Transitions};
 
 use super::{ActionEnd, NodeId};
-use crate::coordinator::transition::Transition;
+use crate::coordinator::transition::{Completion, Transition};
 use crate::scheduler::graph::CompactGraph;
 use backoff::Repetitions;
 use calculation::Calculation;
@@ -148,7 +148,10 @@ impl Coordinating {
     /// Starts to execute the graph that was accepted last.
     pub(super) fn begin(&mut self, graph: CompactGraph, source: String) {
         debug_assert!(!self.calculation.is_awaited(), "a graph runs although a newer one is requested");
-        self.transitions.begin(Transition::of(graph), source);
+        let completion = if graph.needs_next_plan { Completion::Restart } else { Completion::Done };
+        let mut transition = Transition::of(graph);
+        transition.complete_with(completion);
+        self.transitions.begin(transition, source);
         self.pass_wanted = true;
     }
 
