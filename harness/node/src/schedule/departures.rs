@@ -54,7 +54,7 @@ pub(super) fn plan_before_departures(
     let is_draining = stops.any(|it| it.resource.is_some_and(|r| !m[r].is(ResourceFlags::FENCE_DEVICE)));
     // A fencing can be ordered after the shutdowns, and those stops after it.
     let can_drain = is_draining && !staying.is_empty() && planned(Task::Stonith).next().is_none();
-    // Without quorum the source could not be fenced, and the resource would arrive after its target has left ([OW-4.4]).
+    // Without quorum the source could not be fenced, and the resource would arrive on a node that has left ([OW-4.4]).
     let awaits_fencing = |[source, target]: &[String; 2]| {
         m.node(target).is_some_and(|it| leaving.contains(&it))
             && planned(Task::Stonith).any(|it| it.node == m.node(source) && it.node != m.dc)

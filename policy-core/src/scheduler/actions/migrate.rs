@@ -106,6 +106,13 @@ pub(crate) fn ends_migration(m: &Model, graph: &CompactGraph) -> bool {
     })
 }
 
+impl Model {
+    /// Whether an action stops the source of a migration that has succeeded in an earlier transition.
+    pub(crate) fn is_stop_after_migration(&self, a: ActionIx) -> bool {
+        self[a].flags.has(ActionFlags::MIGRATION_ABORT) && self[a].resource.is_some_and(|r| self[r].departure.is_some())
+    }
+}
+
 fn is_up(m: &Model, node: NodeIx) -> bool {
     m[node].online() && !m[node].flags.any(NodeFlags::UNCLEAN | NodeFlags::REMOTE_RESET | NodeFlags::MAINTENANCE)
 }

@@ -73,7 +73,8 @@ pub(crate) fn keeps(m: &mut Model, a: ActionIx, at: usize) -> bool {
         return false;
     }
     let migratable = m[f].flags.has(ActionFlags::MIGRATABLE);
-    if migratable && (kinds.has(Kinds::ONLY_IF_UNMIGRATABLE) || (is_just(kinds, Kinds::ORDERED) && is_stop(m, f))) {
+    let is_plain_stop = is_just(kinds, Kinds::ORDERED) && is_stop(m, f) && !m.is_stop_after_migration(a);
+    if migratable && (kinds.has(Kinds::ONLY_IF_UNMIGRATABLE) || is_plain_stop) {
         return false;
     }
     if is_just(kinds, Kinds::LOAD) || is_just(kinds, Kinds::ONLY_IF_REQUIRED_SAME_NODE) {

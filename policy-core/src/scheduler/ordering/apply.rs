@@ -76,9 +76,8 @@ fn relate_then(m: &mut Model, first: ActionIx, order: &Order) {
     let kinds = if cleans_up { order.kinds.without(Kinds::FIRST_IMPLIES_THEN) } else { order.kinds };
     for then in named(m, resource, &order.then) {
         // The resource has left that node, so the stop which ends its migration restarts no dependent.
-        let ends_migration = m[then].flags.has(ActionFlags::MIGRATION_ABORT) && m[resource].departure.is_some();
-        let is_of_dependent = m[first].resource.is_some_and(|other| other != resource);
-        m.relate(first, then, if ends_migration && is_of_dependent { Kinds::ORDERED } else { kinds });
+        let only_orders = m.is_stop_after_migration(then) && m[first].resource.is_some_and(|other| other != resource);
+        m.relate(first, then, if only_orders { Kinds::ORDERED } else { kinds });
     }
 }
 

@@ -1,9 +1,7 @@
 //! One history entry [ST-10].
 
 use super::{active, causes, digest, fail_count, migration, seconds};
-use crate::scheduler::actions::{
-    OnFail, can_be_fenced, clear_failcount, create_op, failure_response, mark_for_fencing,
-};
+use crate::scheduler::actions::{OnFail, can_be_fenced, clear_failcount, failure_response, mark_for_fencing};
 use crate::scheduler::model::{
     Cause, DeferredCheck, EntryIx, FailedAction, Level, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role,
     Score, Symbol, Task,
@@ -474,12 +472,7 @@ fn pending(m: &mut Model, case: &Case, accumulated: &Accumulated) {
         Task::Promote => m[r].role = Role::Promoted,
         // Its entry has replaced that of the promotion.
         Task::Demote if m.strict.enabled => m[r].role = Role::Promoted,
-        Task::MigrateTo if m[node].unclean() => {
-            let target = m[case.entry].migrate_target.and_then(|t| m.node(m.text(t)));
-            if let Some(target) = target {
-                create_op(m, r, Task::Stop, Some(target), false);
-            }
-        }
+        Task::MigrateTo if m[node].unclean() => migration::migrate_to_interrupted(m, case),
         _ => {}
     }
     if m[r].pending.is_none() && !case.is_probe() {

@@ -2,6 +2,7 @@
 
 use super::entry::{Case, add_active, online_node, status};
 use super::order::{newer, newer_in};
+use crate::scheduler::actions::create_op;
 use crate::scheduler::model::{
     EntryIx, HistoryIx, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role, Symbol, Task,
 };
@@ -87,7 +88,7 @@ fn recover_anonymous(m: &mut Model, case: &Case, target: Symbol) {
     }
 }
 
-/// Records a migration that can be finished ([CT-5.17]). A connection stays open on its source, so it needs no such care.
+/// Records a migration that can be finished ([CT-5.17]). A connection needs none: it stays open on its source.
 fn note_departure(m: &mut Model, case: &Case, target: Symbol) {
     if m.strict.enabled && !m[case.r].is(ResourceFlags::REMOTE_CONNECTION) {
         m[case.r].departure = m.node(m.text(target)).map(|target| (case.entry, case.node, target));
@@ -316,6 +317,21 @@ pub(super) fn migrate_to_succeeded(m: &mut Model, case: &Case) {
 fn begin_partial(m: &mut Model, case: &Case, source: NodeIx, target: NodeIx) {
     m[case.r].partial_source = Some(source);
     m[case.r].partial_target = Some(target);
+}
+
+/// Has the resource stopped on the target of a lost source, once. No stop settles it while the source has power, so the
+/// coordinator probes there again after the fencing.
+pub(super) fn migrate_to_interrupted(m: &mut Model, case: &Case) {
+    let Some(target) = m[case.entry].migrate_target.and_then(|it| m.node(m.text(it))) else { return };
+    let has_left = !m[target].is_remote_type() && !m[target].online() && !m[target].unclean();
+    let histories = m.histories_of(m[target].name, m.history_name(case.r));
+    // Only clocks can order the entries of two coordinators.
+    let is_later = |e: EntryIx| newer(m, e, case.entry) || m[e].last_change > m[case.entry].last_change;
+    let is_later_stop = |e: EntryIx| m[e].task == Some(Task::Stop) && m[e].rc == Some(0) && is_later(e);
+    let is_stopped = histories.iter().flat_map(|&h| m[h].entries()).any(is_later_stop);
+    if !(m.strict.enabled && (has_left || is_stopped)) {
+        create_op(m, case.r, Task::Stop, Some(target), false);
+    }
 }
 
 /// [ST-11.3]
