@@ -50,6 +50,15 @@ fn limits<'e>(x: &'e Execution<'_>) -> Limits<'e> {
     limits
 }
 
+/// The limits of clones that are exceeded before the first step, each with the copies that count.
+pub(crate) fn exceeded<'e>(x: &'e Execution<'_>) -> impl Iterator<Item = (&'static str, Vec<&'e Copy>)> {
+    limits(x).into_iter().filter_map(|((limit, ..), (value, users))| {
+        let present = Vec::from_iter(users.into_iter().map(|it| it.0).filter(|it| it.initial));
+        let is_exceeded = usize::try_from(value).is_ok_and(|value| present.len() > value);
+        (matches!(limit, "clone-max" | "promoted-max") && is_exceeded).then_some((limit, present))
+    })
+}
+
 pub(crate) fn check<'e>(x: &'e Execution<'_>, found: &mut Vec<String>) {
     for ((limit, of, node), (value, mut users)) in limits(x) {
         // In the whole cluster, a migration is one instance all the time. Its source stands for it.

@@ -2,6 +2,7 @@
 
 use crate::constraints::{Ordering, instances, orderings, without_ticket};
 use crate::execution::{Copy, Execution, service};
+use crate::limits::exceeded;
 use crate::outcome::is_held;
 use policy_core::scheduler::model::{NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role};
 
@@ -89,29 +90,24 @@ fn check_beginning(x: &Execution<'_>, ordering: &Ordering, dependent: &Copy, fou
 }
 
 /// Whether an empty graph would cost a service: something has to end, to be recovered or to leave its node, or the graph
-/// leaves more copies of a service active, promoted or monitored than there are now.
+/// leaves more of a service active or promoted than there is now.
 fn cannot_wait(x: &Execution<'_>) -> bool {
     let m = x.m;
-    let is_monitored = |it: &Copy| {
-        let histories = m[it.node].histories.iter().filter(|&&h| m.text(m[h].id) == service(m, it.resource));
-        let mut entries = histories.flat_map(|&h| m[h].entries());
-        m[it.resource].ops().all(|op| m[op].interval_ms == 0) || entries.any(|entry| m[entry].interval_ms > 0)
-    };
     let needs_recovery = |it: &Copy| {
         let r = &m[it.resource];
-        let is_broken = r.is(ResourceFlags::FAILED) || r.active.len() > 1 || !r.dangling.is_empty();
+        let is_migrating = r.partial_target.is_some() || !r.dangling.is_empty();
+        let is_broken = r.is(ResourceFlags::FAILED) || r.active.len() > 1 || is_migrating;
         let is_leaving = m[x.host(it.node, false)].is(NodeFlags::SHUTDOWN);
         let is_alone = || !x.copies.values().flatten().any(|other| other.node == it.node && is_fixed(x, other));
-        it.initial
-            && !is_fixed(x, it)
-            && (is_broken || r.partial_target.is_some() || !x.is_reachable(it.node) || (is_leaving && is_alone()))
+        it.initial && !is_fixed(x, it) && (is_broken || !x.is_reachable(it.node) || (is_leaving && is_alone()))
     };
     let gain = |it: &Copy| {
-        let is_lost = it.initial && !it.ends.iter().all(|&end| x.is_probe(end)) && is_monitored(it);
+        let is_lost = it.initial && !it.ends.iter().all(|&end| x.is_probe(end));
         i32::from(!it.begins.is_empty()) - i32::from(is_lost)
     };
     let mut revoked = without_ticket(m, |_| true).into_iter().flat_map(|it| m.leaves(it.0));
-    revoked.any(|r| !m[r].active.is_empty())
+    exceeded(x).next().is_some()
+        || revoked.any(|r| !m[r].active.is_empty())
         || x.copies.values().any(|all| all.iter().any(needs_recovery) || all.iter().map(gain).sum::<i32>() > 0)
 }
 

@@ -3,6 +3,7 @@
 use crate::Scope;
 use crate::constraints::{Side, colocations, instances, orderings, without_ticket};
 use crate::execution::{Copy, Execution, service};
+use crate::limits::exceeded;
 use policy_core::scheduler::model::{NodeFlags, QuorumPolicy, ResourceFlags, ResourceIx, Role};
 use std::collections::BTreeSet;
 
@@ -54,6 +55,11 @@ pub(crate) fn check(x: &Execution<'_>, scope: Scope, found: &mut Vec<String>) {
         let is_exempt = || scope != Scope::Complete && is_held(x, copy, m.quorate);
         m[copy.resource].is(ResourceFlags::MANAGED) && x.is_reachable(copy.node) && !is_exempt()
     };
+    for (limit, copies) in exceeded(x).filter(|_| scope == Scope::Postponed) {
+        if copies.iter().all(|it| m[it.resource].is(ResourceFlags::MANAGED) && x.is_reachable(it.node)) {
+            found.push(format!("limit: {} stays beyond {limit}", x.describe(copies[0])));
+        }
+    }
     for (r, role) in without_ticket(m, |r| m[r].is(ResourceFlags::MANAGED)) {
         let is_managed = |it: &&Copy| m[it.resource].is(ResourceFlags::MANAGED) && x.is_reachable(it.node);
         for copy in m.leaves(r).into_iter().flat_map(|r| x.of(r, role)).filter(is_managed) {

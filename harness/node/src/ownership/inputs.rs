@@ -161,7 +161,7 @@ impl Ownership {
         }
         self.join_replicas(cx, fencer, connections);
         if !cx.is_dc() {
-            self.show_handovers(cx, &Default::default());
+            self.show_waiting(cx, &Default::default());
         }
         self.review_hidden_migrations();
     }

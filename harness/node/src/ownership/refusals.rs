@@ -107,7 +107,7 @@ impl Ownership {
     }
 
     /// Shows in attributes why resources wait. The status makes no plan, and the other tools plan without the record.
-    pub(crate) fn show_handovers(&mut self, cx: &Context<'_>, reasons: &BTreeMap<String, String>) {
+    pub(crate) fn show_waiting(&mut self, cx: &Context<'_>, reasons: &BTreeMap<String, String>) {
         let before = std::mem::replace(&mut self.refusals.waiting, reasons.clone());
         for resource in before.keys().chain(reasons.keys()).filter(|it| before.get(*it) != reasons.get(*it)) {
             let (name, text) = (format!("{WAITING}{resource}"), reasons.get(resource).map(String::as_str));

@@ -70,7 +70,7 @@ impl Services {
             Outcome::Schedule { request, mut plan } => {
                 if let Ok(plan) = &mut *plan {
                     self.with_ownership(now, |it, cx, _| it.keep_migration_targets(cx, plan));
-                    self.with_ownership(now, |it, cx, _| it.show_handovers(cx, &plan.waiting));
+                    self.with_ownership(now, |it, cx, _| it.show_waiting(cx, &plan.waiting));
                 }
                 // The directory is Pacemaker's, which may be started again.
                 let may_save = !self.peers.awaits_pacemaker(&self.last_context());

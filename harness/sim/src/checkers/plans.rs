@@ -66,8 +66,8 @@ fn violation(plan: &Plan) -> Option<String> {
     let is_empty = graph.steps.iter().all(|step| step.action.element.kind == ElementKind::Pseudo);
     let scope = match () {
         () if !is_empty || !plan.context.unfinished.is_empty() || has_pending() => Scope::Transition,
-        () if plan.waiting.is_empty() => Scope::Rest,
-        () => Scope::Postponed,
+        () if plan.waiting.values().any(|it| it.starts_with("changes of ")) => Scope::Postponed,
+        () => Scope::Rest,
     };
     check(input, graph, &Options { utc_offset: *utc_offset, ..Options::default() }, scope).into_iter().next()
 }

@@ -2,12 +2,14 @@
 
 use super::create::{create, create_op, find_exact, find_loose, set_meta};
 use super::operation::find_enabled;
-use super::unfence;
+use super::{histories, unfence};
 use crate::scheduler::model::{
     ActionFlags, ActionIx, ActionKey, Kinds, Level, Model, NodeFlags, NodeIx, OpIx, ResourceFlags, ResourceIx, Role,
     Task, sym,
 };
 use crate::scheduler::ordering::order;
+use crate::scheduler::status::active_range;
+use crate::scheduler::status::order::sorted;
 
 /// Plans the recurring operations of a primitive `[AC-11.2]`.
 pub(super) fn plan(m: &mut Model, r: ResourceIx) {
@@ -29,6 +31,34 @@ pub(super) fn plan(m: &mut Model, r: ResourceIx) {
             plan_for_active(m, r, op, role, start);
         }
     }
+}
+
+impl Model {
+    /// Creates the recurring operations that a primitive lacks in its present role on its present node.
+    pub(crate) fn missing_monitors(&mut self, r: ResourceIx) -> Vec<ActionIx> {
+        let Some(node) = self.current_node(r) else { return Vec::new() };
+        let mut running = Vec::new();
+        for sorted in histories(self, r, node).map(|history| sorted(self, history)) {
+            running.extend(active_range(self, &sorted).iter().map(|&it| (self[it].task, self[it].interval_ms)));
+        }
+        let (present, mut missing) = (self[r].role, Vec::new());
+        for op in self[r].ops() {
+            let is_due = qualifies(self, r, op).is_some_and(|role| is_for(role, present));
+            if is_due && !running.contains(&(Some(self[op].name), self[op].interval_ms)) {
+                let monitor = create(self, r, key_of(self, op), self[op].name, Some(node), false);
+                if present == Role::Promoted {
+                    set_meta(self, monitor, "op_target_rc", "8");
+                }
+                missing.push(monitor);
+            }
+        }
+        missing
+    }
+}
+
+/// Whether an operation with the role `configured` runs in this role.
+fn is_for(configured: Role, role: Role) -> bool {
+    if configured == Role::Unknown { role != Role::Promoted } else { configured == role }
 }
 
 /// The role of a recurring operation, Unknown if it has none; `None` if the operation is not to be planned `[AC-11.2]`.
@@ -93,8 +123,7 @@ fn plan_for_active(m: &mut Model, r: ResourceIx, op: OpIx, role: Role, start: Ac
     let optional =
         m[start].optional() && !active.is_empty() && active.iter().all(|&a| !m[a].flags.has(ActionFlags::RESCHEDULE));
     let next = m[r].next_role;
-    let matches = if role == Role::Unknown { next != Role::Promoted } else { role == next };
-    if !matches {
+    if !is_for(role, next) {
         if optional {
             cancel_for_role(m, r, op, node);
         }

@@ -4,7 +4,8 @@
 use super::dependencies::is_promotable;
 use super::presence::{Level, Presence, host, instances, members, presences};
 use super::revisions::{Revision, Revisions};
-use crate::scheduler::model::{Colocation, Kind, Model, NodeIx, QuorumPolicy, ResourceFlags, ResourceIx, Role};
+use crate::scheduler::actions::first;
+use crate::scheduler::model::{Colocation, Kind, Model, NodeIx, QuorumPolicy, ResourceFlags, ResourceIx, Role, Task};
 use crate::scheduler::placement::pins::placement;
 use crate::scheduler::placement::queries::attribute_for;
 use std::collections::BTreeSet;
@@ -19,23 +20,25 @@ pub(super) fn bans(m: &Model) -> Revisions {
         let are_separate = |it: &Colocation| m.top_with_bundle(it.dependent) != m.top_with_bundle(it.primary);
         let counts = |it: &&Colocation| if it.explicit { are_separate(it) } else { is_unordered(it.dependent) };
         for colocation in m.colocations.iter().filter(|it| it.score.is_mandatory()).filter(counts) {
-            bans.extend(bans_of(m, colocation).into_iter().flatten().chain(idle_primary(m, colocation)));
+            bans.extend(bans_of(m, colocation).into_iter().chain(idle_primary(m, colocation)).flatten());
         }
     }
     bans
 }
 
-/// Bans a primary that cannot start from its assigned node, if that keeps a dependent from running.
-fn idle_primary(m: &Model, colocation: &Colocation) -> Option<(Revision, String)> {
+/// Bans a primary that an ordering keeps from starting, if a healthy dependent would stop to make room for it.
+fn idle_primary(m: &Model, colocation: &Colocation) -> Option<Revisions> {
     let Colocation { dependent, primary, score, .. } = *colocation;
     (score.is_negative() && m[primary].parent.is_none() && m[primary].kind() < Kind::Clone).then_some(())?;
     let leader = *members(m, &primary).first()?;
-    let is_idle =
-        m[leader].is(ResourceFlags::MANAGED) && !presences(m, leader, Level::Active).iter().any(Presence::after);
-    let node = m[leader].assigned_node().filter(|_| is_idle)?;
-    let lacks_node = |&r: &ResourceIx| m[r].assigned.is_none() || m[r].active.contains(&node);
-    let reason = format!("it cannot start, and would keep {} from running there", m.id(dependent));
-    m.leaves(dependent).iter().any(lacks_node).then_some((Revision::Ban(primary, Level::Active, node), reason))
+    let start = first(m, leader, Task::Start, None).filter(|&a| !m[a].runnable())?;
+    let node =
+        m[leader].assigned_node().filter(|_| !presences(m, leader, Level::Active).iter().any(Presence::after))?;
+    let is_evicted = |r: &ResourceIx| m[*r].assigned.is_none() && m.strict.may_stay.binary_search(r).is_ok();
+    m.leaves(dependent).iter().any(|r| is_evicted(r) && m[*r].active.contains(&node)).then_some(())?;
+    let cause = m[start].reason.as_deref().unwrap_or("a prerequisite is missing");
+    let reason = format!("it cannot start ({cause}), so it takes no node from {}", m.id(dependent));
+    Some(m.nodes_in_order().map(|node| (Revision::Ban(primary, Level::Active, node), reason.clone())).collect())
 }
 
 /// The role that one side of a colocation refers to, unless placement alone has to deal with that side.

@@ -1,6 +1,5 @@
 //! Every step of a graph can be reached: none waits for an action that the graph lacks, or for itself.
 
-use super::blocked::is_held;
 use super::guests::probed;
 use super::presence::{action_of, action_with_id, is_planned, planned, primitives};
 use super::safeguards::Safeguards;
@@ -29,11 +28,7 @@ fn is_dispensable(m: &Model, missing: ActionIx, a: ActionIx) -> bool {
     }
     // Without quorum a lost node cannot be fenced, and the rest has to stop all the same.
     let is_lost = !m.quorate && m[missing].node != m[a].node && m[r].is(ResourceFlags::MANAGED);
-    // That rule lets a failed resource end under a blocked dependent. Under an unmanaged one, it waits.
-    let is_unmanaged =
-        |&it: &ResourceIx| !(m[it].active.is_empty() || m[it].is(ResourceFlags::MANAGED) || is_held(m, it));
-    let is_apart = m[a].resource.is_some_and(|it| m.top_with_bundle(it) != m.top_with_bundle(r));
-    is_lost || !(m[r].is_primitive() || (is_apart && m.leaves(r).iter().any(is_unmanaged)))
+    is_lost || !m[r].is_primitive()
 }
 
 /// Frees the steps that can or must go on from inputs that will never run. Those of `in_use` keep waiting.

@@ -50,6 +50,7 @@ use super::{Error, Options};
 use guests::reconnect_guests;
 use safeguards::Safeguards;
 use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How often the scheduler runs for one plan at most. The actions that still call for a revision are then blocked.
 const MAX_ATTEMPTS: usize = 64;
@@ -86,7 +87,7 @@ pub struct TransitionPlan {
     pub pending: Vec<String>,
     /// The resources that wait for an administrator, each with the reason: for a dependent that is unmanaged or blocked,
     /// or for the disk or address of an instance that cannot be stopped.
-    pub waiting: std::collections::BTreeMap<String, String>,
+    pub waiting: BTreeMap<String, String>,
     /// The cycles of orderings whose actions are blocked. Each action waits for the next, and the last for the first.
     pub(crate) cycles: Vec<Vec<Action>>,
 }
@@ -193,10 +194,7 @@ fn will_be_promoted(m: &Model, r: ResourceIx) -> bool {
 impl Draft {
     fn finish(self, unfinished: &[Action]) -> TransitionPlan {
         let Draft { mut model, mut graph, mut safeguards } = self;
-        safeguards.postpone(&model, &mut graph);
-        if !safeguards.postponed.is_empty() {
-            safeguards.skip_needless_reprobes(&mut model, &graph);
-        }
+        safeguards.postpone(&mut model, &mut graph);
         // The steps that finish migrations wait for unfinished actions, and then count as such themselves.
         let (ids, mut finishing) = (finish_migrations(&mut model, &mut graph), Vec::new());
         safeguards.withhold(&model, &graph, unfinished);
@@ -214,7 +212,8 @@ impl Draft {
         switchovers::pass_on(&model, unfinished, &mut graph);
         graph.header.recheck_by = model.next_expiry();
         let Safeguards { blocked, reasons, postponed, pending, cycles, .. } = safeguards;
-        let mut reasons = Vec::from_iter(reasons.into_iter().map(|it| it.1).chain(postponed.values().cloned()));
+        let mut reasons =
+            Vec::from_iter(reasons.into_iter().map(|it| it.1).chain(BTreeSet::from_iter(postponed.values().cloned())));
         let waiting = handovers::waiting(&model, &blocked).into_iter().chain(postponed).collect();
         blocked.iter().for_each(|(&a, reason)| revisions::block(&mut model, a, reason));
         for (&revision, reason) in &model.strict.revisions {

@@ -1,7 +1,7 @@
 //! A change that would end a prerequisite under an unmanaged or blocked dependent waits, unless that costs a service.
 //!
 //! Connected resources either all stay as they are, or get the plan that they would get without this rule. It runs once,
-//! on the final plan, and only removes actions or lets them wait for probes.
+//! on the final plan, and adds nothing but monitors.
 
 use super::blocked::{is_fixed, is_held, needed_by};
 use super::guests::probed;
@@ -9,46 +9,49 @@ use super::presence::{Level, action_of, action_with_id, host, is_planned, is_rea
 use super::safeguards::Safeguards;
 use super::surplus::whole;
 use super::withhold::relations;
-use crate::scheduler::actions::{histories, launcher};
+use crate::scheduler::actions::launcher;
 use crate::scheduler::graph::sequence::Sequence;
-use crate::scheduler::graph::{CompactGraph, Step};
-use crate::scheduler::model::{ActionIx, Model, NodeFlags, NodeIx, QuorumPolicy, ResourceFlags, ResourceIx, Task};
+use crate::scheduler::graph::{self, CompactGraph, Step};
+use crate::scheduler::model::{
+    ActionFlags, ActionIx, CloneState, Model, NodeFlags, NodeIx, QuorumPolicy, ResourceFlags, ResourceIx, Task,
+};
 use petgraph::unionfind::UnionFind;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How many resources a message names.
 const MAX_NAMES: usize = 8;
 
-/// Resources that constraints connect, or that provide each other's nodes, with their steps.
+/// Resources that constraints or the graph connect, or that provide each other's nodes, with their steps.
 #[derive(Default)]
 struct Component<'g> {
     primitives: Vec<ResourceIx>,
     steps: Vec<&'g Step>,
 }
 
+/// Shutdowns belong to none: they wait for all that is on their nodes.
 fn components<'g>(m: &Model, graph: &'g CompactGraph) -> impl Iterator<Item = Component<'g>> {
-    let mut sets = UnionFind::<usize>::new(m.resources.len());
+    let of = |r| whole(m, r).index();
+    let of_action = |a: ActionIx| m[a].resource.map_or(m.resources.len() + a.index(), of);
+    let is_part = |&a: &ActionIx| m[a].task != Task::DoShutdown && is_planned(m, a);
+    let steps = || graph.steps.iter().filter(|step| is_part(&action_of(step)));
+    let mut sets = UnionFind::<usize>::new(m.resources.len() + m.actions.len());
     let related = relations(m).into_iter().flat_map(|(a, all)| all.into_iter().map(move |b| (a, b)));
     let nodes = |r: ResourceIx| m[r].active.iter().copied().chain(m[r].assigned_node());
     let hosted = primitives(m).flat_map(|r| nodes(r).filter_map(move |node| Some((r, m[node].connection?))));
-    related.chain(hosted).for_each(|(a, b)| _ = sets.union(whole(m, a).index(), whole(m, b).index()));
-    let (set, mut all) = (|r| sets.find(whole(m, r).index()), BTreeMap::<usize, Component<'_>>::new());
-    primitives(m).for_each(|r| all.entry(set(r)).or_default().primitives.push(r));
-    for (step, r) in graph.steps.iter().filter_map(|step| Some((step, m[action_of(step)].resource?))) {
-        all.entry(set(r)).or_default().steps.push(step);
+    related.chain(hosted).for_each(|(a, b)| _ = sets.union(of(a), of(b)));
+    for step in steps() {
+        let inputs = step.inputs.iter().map(|&id| action_with_id(id)).filter(is_part);
+        inputs.for_each(|input| _ = sets.union(of_action(input), of_action(action_of(step))));
     }
+    let mut all = BTreeMap::<usize, Component<'_>>::new();
+    primitives(m).for_each(|r| all.entry(sets.find(of(r))).or_default().primitives.push(r));
+    steps().for_each(|step| all.entry(sets.find(of_action(action_of(step)))).or_default().steps.push(step));
     all.into_values()
 }
 
 /// Whether a primitive is active, and neither a stop nor a fencing ends it.
 fn stays(m: &Model, r: ResourceIx) -> bool {
     is_fixed(m, r) && m[r].active.iter().any(|&node| !m[node].unclean())
-}
-
-/// Whether a failure would be noticed. A refresh ends the monitors, and a plan starts them only on the next node.
-fn is_monitored(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
-    let mut entries = histories(m, r, node).flat_map(|it| m[it].entries());
-    m[r].ops().all(|op| m[op].interval_ms == 0) || entries.any(|entry| m[entry].interval_ms > 0)
 }
 
 impl Component<'_> {
@@ -67,14 +70,21 @@ impl Component<'_> {
             || managed.iter().any(needs_recovery)
     }
 
-    /// Whether its plan leaves more instances of a primitive active, promoted or monitored than there are now.
-    fn gains_service(&self, m: &Model) -> bool {
-        let mut gains = BTreeMap::<_, i32>::new();
+    /// Whether its plan leaves more instances of a primitive active or promoted than there are now, or a clone is beyond
+    /// its limits.
+    fn needs_plan(&self, m: &Model) -> bool {
+        let mut counts = BTreeMap::<_, [i32; 2]>::new();
         for it in self.primitives.iter().flat_map(|&r| Level::ALL.into_iter().flat_map(move |it| presences(m, r, it))) {
-            let counts = it.before && (it.end.is_none() || is_monitored(m, it.resource, it.node));
-            *gains.entry((m[it.resource].xml_id, it.level)).or_default() += i32::from(it.after()) - i32::from(counts);
+            let r = m.counterpart(it.resource).unwrap_or(it.resource);
+            let [before, after] = counts.entry((m[r].xml_id, it.level)).or_default();
+            (*before, *after) = (*before + i32::from(it.before), *after + i32::from(it.after()));
+            let limit =
+                |clone: &CloneState| if it.level == Level::Active { clone.clone_max } else { clone.promoted_max };
+            if m[m.top(r)].clone_state().is_some_and(|clone| *before > limit(clone)) {
+                return true;
+            }
         }
-        gains.values().any(|&gain| gain > 0)
+        counts.values().any(|[before, after]| after > before)
     }
 
     /// A prerequisite that is to end, and the dependent that cannot.
@@ -109,9 +119,19 @@ fn explain(m: &Model, [first, dependent]: [ResourceIx; 2]) -> (String, String) {
 }
 
 impl Safeguards {
-    pub(super) fn postpone(&mut self, m: &Model, graph: &mut CompactGraph) {
+    pub(super) fn postpone(&mut self, m: &mut Model, graph: &mut CompactGraph) {
+        let kept = self.drop_changes(m, graph);
+        if !kept.is_empty() {
+            self.keep_monitors(m, graph, kept);
+            self.skip_needless_reprobes(m, graph);
+        }
+    }
+
+    /// Returns the managed primitives that stay as they are.
+    fn drop_changes(&mut self, m: &Model, graph: &mut CompactGraph) -> Vec<ResourceIx> {
+        let mut kept = Vec::new();
         if !primitives(m).any(|r| is_fixed(m, r)) {
-            return;
+            return kept;
         }
         let (needed, mut dropped) = (needed_by(m, primitives(m).filter(|&r| stays(m, r))), BTreeMap::new());
         for component in components(m, graph).filter(|it| it.primitives.iter().any(|&r| is_fixed(m, r))) {
@@ -121,9 +141,13 @@ impl Safeguards {
             }
             let Some(conflict @ [first, _]) = component.conflict(m, self, &needed) else { continue };
             let (cause, remedy) = explain(m, conflict);
-            if is_urgent || component.gains_service(m) {
-                let ends = Level::ALL.iter().flat_map(|&it| presences(m, first, it)).any(|it| it.end.is_some());
-                self.reasons.extend(ends.then(|| (None, format!("{cause}, which ends all the same: it cannot wait"))));
+            let (name, reason) = (|r| m.text(m.history_name(r)).to_owned(), format!("{cause}. {remedy}"));
+            if is_urgent || component.needs_plan(m) {
+                if Level::ALL.iter().flat_map(|&it| presences(m, first, it)).any(|it| it.end.is_some()) {
+                    self.reasons.push((None, format!("{cause}, which ends all the same: it cannot wait")));
+                } else {
+                    self.postponed.insert(name(first), format!("{} cannot stop: {reason}", name(first)));
+                }
                 continue;
             }
             let is_change = |&a: &ActionIx| {
@@ -135,19 +159,40 @@ impl Safeguards {
             let tops =
                 BTreeSet::from_iter(real.filter_map(|&a| m[a].resource).chain([first]).map(|r| m.top_with_bundle(r)));
             let names = tops.iter().take(MAX_NAMES).map(|&r| m.id(r)).chain((tops.len() > MAX_NAMES).then_some("..."));
-            let reason = format!("{cause}. {remedy}, or undo the change");
+            let reason = format!("{reason}, or undo the change");
             let line = format!("changes of {} wait: {reason}", Vec::from_iter(names).join(", "));
-            self.postponed.insert(m.text(m.history_name(first)).to_owned(), line);
+            let named = tops.iter().take(MAX_NAMES).filter_map(|&r| m.leaves(r).first().copied()).chain([first]);
+            self.postponed.extend(named.map(|r| (name(r), line.clone())));
             dropped.extend(changes.into_iter().map(|a| (a, reason.clone())));
+            kept.extend(component.primitives.iter().filter(|&&r| !is_fixed(m, r)));
         }
         self.add_inputs(graph);
-        for step in Sequence::of(&*graph).order.iter().map(|&at| &graph.steps[at]) {
+        for at in Sequence::of(&*graph).order {
+            let (a, step) = (action_of(&graph.steps[at]), &mut graph.steps[at]);
+            // A node does not wait for another one whose shutdown is postponed.
+            let is_apart = |input: ActionIx| m[a].task == Task::DoShutdown && m[input].node != m[a].node;
+            step.inputs.retain(|&id| !is_apart(action_with_id(id)) || !dropped.contains_key(&action_with_id(id)));
             if let Some(reason) = step.inputs.iter().find_map(|&id| dropped.get(&action_with_id(id))).cloned() {
-                dropped.entry(action_of(step)).or_insert(reason);
+                dropped.entry(a).or_insert(reason);
             }
         }
         self.reasons.retain(|(a, _)| a.is_none_or(|a| !dropped.contains_key(&a)));
         self.blocked.append(&mut dropped);
+        kept
+    }
+
+    /// The plan has only the monitors of the next role on the next node. The present ones may have ended, as in a refresh.
+    fn keep_monitors(&mut self, m: &mut Model, graph: &mut CompactGraph, kept: Vec<ResourceIx>) {
+        let mut monitors = BTreeSet::from_iter(kept.into_iter().flat_map(|r| m.missing_monitors(r)));
+        monitors.retain(|a| self.blocked.remove(a).is_some() || !is_planned(m, *a));
+        graph.steps.retain(|step| !monitors.contains(&action_of(step)));
+        for a in monitors {
+            m[a].flags.insert(ActionFlags::RUNNABLE | ActionFlags::IN_GRAPH);
+            let mut action = graph::action(m, a);
+            let member = m[a].node.and_then(|node| m.current_node(m[node].connection?));
+            action.element.router = member.map(|it| m.node_name(it).to_owned());
+            graph.steps.push(Step::new(0, action, Vec::new()));
+        }
     }
 
     /// After a refresh, only the probes show whether there is a conflict, and whether a start would be a gain.

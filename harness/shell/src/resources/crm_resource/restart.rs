@@ -83,6 +83,9 @@ pub(super) fn restart(call: &mut Call<'_>, subject: &Subject) -> Result<(), Fail
     restart.stop()?;
     let stays = restart.predict().map_err(|error| restart.give_up("would be stopped", error))?;
     let stopping = without(&before, &stays);
+    if stopping.is_empty() {
+        restart.fail_if_postponed()?;
+    }
     restart.phase(&stopping, true)?;
     restart.undo()?;
     // What was broken before, and was not restarted, is not waited for.
@@ -147,6 +150,15 @@ impl Restart<'_, '_> {
         let _ = self.undo();
         self.call.output.complain(&format!("Could not determine which resources {what}: {}", error.text));
         Failure::silent(error.code)
+    }
+
+    /// Undoes a stop that would only wait for an administrator.
+    fn fail_if_postponed(&mut self) -> Result<(), Failure> {
+        let planned = Reading::of(&self.call.source).and_then(|reading| plan(&reading.document));
+        let waiting = planned.map_err(|error| self.give_up("would be stopped", error))?.waiting;
+        let Some(reason) = waiting.values().next() else { return Ok(()) };
+        self.undo()?;
+        Err(Failure::new(format!("{} was not restarted: {reason}", self.call.name()), UNMANAGED))
     }
 
     /// The resources that run after the cluster has reacted to the change, if nothing fails.
