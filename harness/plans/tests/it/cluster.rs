@@ -13,6 +13,9 @@ pub(crate) const EMPTY: &str = r#"<cib validate-with="pacemaker-4.0" crm_feature
     num_updates="0" have-quorum="1" dc-uuid="1"><configuration><crm_config/><nodes/><resources/><constraints/>
     </configuration><status/></cib>"#;
 
+/// The meta-attribute with the promotion score that an agent sets when it starts, and deletes when it stops.
+pub(crate) const AGENT_SCORE: &str = "agent-score";
+
 /// The document for a text of `crm configure`.
 pub(crate) fn configured(configuration: &str) -> Document {
     let mut cib = Document::parse(EMPTY).unwrap();
@@ -153,6 +156,12 @@ impl Cluster {
                 );
                 if !fails {
                     self.services.apply(model, action, node, id);
+                    let resource = model.resource(id).or_else(|| model.resource(format!("{id}:0").as_str()));
+                    match (operation, resource.and_then(|r| model.meta(r, AGENT_SCORE))) {
+                        ("start", Some(score)) => self.set_attribute(node, &format!("master-{id}"), score),
+                        ("stop", Some(_)) => self.erase(node, |_, it| it.strip_prefix("master-") == Some(id)),
+                        _ => {}
+                    }
                 }
                 if found.is_some() {
                     self.erase(node, |_, it| it.ends_with(&format!("-{id}#monitor_0")));

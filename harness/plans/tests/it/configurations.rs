@@ -1,9 +1,9 @@
 //! Other people's configurations, completed so that the model can start them.
 
-use crate::cluster::EMPTY;
+use crate::cluster::{AGENT_SCORE, EMPTY};
 use cib_core::cib::pairs;
 use cib_core::xml::{Document, Limits};
-use policy_core::scheduler::model::{Kind, Model, ResourceFlags};
+use policy_core::scheduler::model::{Model, Resource, ResourceFlags};
 use policy_core::{Options, prepare};
 use std::path::{Path, PathBuf};
 
@@ -39,10 +39,9 @@ pub(crate) fn read(path: &Path) -> Document {
     cib
 }
 
-/// Adds what an excerpt lacks, or agents would set: members, a fence device, and equal promotion scores.
+/// Adds what an excerpt lacks: members, a fence device, and agents that set equal promotion scores.
 fn complete(cib: &mut Document) {
-    let [nodes, resources, constraints] =
-        ["nodes", "resources", "constraints"].map(|name| cib.path(cib.root(), &["configuration", name]).unwrap());
+    let [nodes, resources] = ["nodes", "resources"].map(|name| cib.path(cib.root(), &["configuration", name]).unwrap());
     // A document that does not follow its schema has not been upgraded.
     for node in Vec::from_iter(cib.children(nodes).filter(|&it| cib.attr(it, "type") == Some("normal"))) {
         cib.remove_attr(node, "type");
@@ -60,13 +59,11 @@ fn complete(cib: &mut Document) {
     if m.options.fencing_enabled && !m.resources.iter().any(|it| it.is(ResourceFlags::FENCE_DEVICE)) {
         cib.append_with(resources, "primitive", &[("id", "added-power"), ("class", "stonith"), ("type", "fence_test")]);
     }
-    for clone in m.resources.iter().filter(|it| it.kind() == Kind::Clone && it.is(ResourceFlags::PROMOTABLE)) {
-        let top = m.text(clone.parent.map_or(clone.id, |bundle| m[bundle].id));
-        let id = format!("added-scores-{top}");
-        let location = cib.append_with(constraints, "rsc_location", &[("id", &id), ("rsc", top)]);
-        let rule =
-            cib.append_with(location, "rule", &[("id", &format!("{id}-rule")), ("role", "Promoted"), ("score", "10")]);
-        let test = [("id", &*format!("{id}-test")), ("attribute", "#uname"), ("operation", "defined")];
-        cib.append_with(rule, "expression", &test);
+    let is_promotable = |it: &Resource| it.parent.is_some_and(|parent| m[m.top(parent)].is(ResourceFlags::PROMOTABLE));
+    for instance in m.resources.iter().filter(|it| it.is_primitive() && is_promotable(it)) {
+        let id = m.text(instance.xml_id);
+        if let Some(primitive) = cib.find_id(resources, id) {
+            pairs::put(cib, primitive, "meta_attributes", &format!("{id}-added"), AGENT_SCORE, "10");
+        }
     }
 }
