@@ -34,7 +34,11 @@ fn subjects(cluster: &Cluster, m: &Model, violation: &str) -> Vec<String> {
         let is_left_alone = named.iter().all(|&r| is_fixed(r)) || named.iter().any(|&r| is_here(r) && is_fixed(r));
         Vec::from_iter(named.first().filter(|_| !is_left_alone).map(|&r| service(m, r)))
     };
-    let finds = |key, node| parse_key(key).is_some_and(|key| cluster.services.probe(node, key.resource) != 7);
+    let finds = |key, node| {
+        parse_key(key).is_some_and(|key| {
+            [key.resource, base_name(key.resource)].iter().any(|id| cluster.services.probe(node, id) != 7)
+        })
+    };
     match violation.split(' ').collect::<Vec<_>>()[..] {
         ["limit:" | "begin:" | "ticket:" | "quorum:" | "standby:" | "colocation:", name, "on", node, ..]
         | ["end:", .., name, "on", node] => managed(name, node),
