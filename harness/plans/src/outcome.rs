@@ -30,7 +30,7 @@ pub(crate) fn is_held(x: &Execution<'_>, copy: &Copy, beyond_group: bool) -> boo
     held.contains(service(m, copy.resource))
 }
 
-/// No managed copy is on a node in standby, or outlasts a managed prerequisite that has ended with its node.
+/// No managed copy is on a node in standby, or outlasts a managed prerequisite.
 fn check_leftovers(x: &Execution<'_>, found: &mut Vec<String>) {
     let m = x.m;
     let is_managed = |it: &&Copy| m[it.resource].is(ResourceFlags::MANAGED);
@@ -38,8 +38,8 @@ fn check_leftovers(x: &Execution<'_>, found: &mut Vec<String>) {
     let copies = x.copies.values().flatten().filter(is_managed).filter(in_standby);
     found.extend(copies.map(|copy| format!("standby: {} stays", x.describe(copy))));
     for it in orderings(m).into_iter().filter(|it| it.symmetric) {
-        let firsts = instances(m, it.first).concat();
-        if firsts.iter().all(|&r| m[r].is(ResourceFlags::MANAGED) && x.of(r, it.first.1).is_empty()) {
+        let is_down = |&r: &ResourceIx| m[r].is(ResourceFlags::MANAGED) && x.of(r, it.first.1).is_empty();
+        if instances(m, it.first).iter().all(|members| members.iter().any(is_down)) {
             let copies = instances(m, it.then).concat().into_iter().flat_map(|r| x.of(r, it.then.1)).filter(is_managed);
             found.extend(copies.map(|copy| format!("end: {} has ended under {}", m.id(it.first.0), x.describe(copy))));
         }

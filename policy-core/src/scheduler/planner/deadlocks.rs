@@ -3,7 +3,7 @@
 use super::guests::probed;
 use super::presence::{action_of, action_with_id, is_planned, planned, primitives};
 use super::safeguards::Safeguards;
-use super::urgency::must_end_despite;
+use super::urgency::{must_end, must_end_despite};
 use crate::scheduler::graph::sequence::Sequence;
 use crate::scheduler::graph::{CompactGraph, ElementKind};
 use crate::scheduler::model::{
@@ -28,7 +28,9 @@ fn is_dispensable(m: &Model, missing: ActionIx, a: ActionIx) -> bool {
     }
     // Without quorum a lost node cannot be fenced, and the rest has to stop all the same.
     let is_lost = !m.quorate && m[missing].node != m[a].node && m[r].is(ResourceFlags::MANAGED);
-    is_lost || !m[r].is_primitive()
+    // A managed member of an unmanaged group or clone could not start again.
+    let stays = |it: ResourceIx| !m[r].is(ResourceFlags::MANAGED) && m.is_ancestor(r, it) && !must_end(m, it);
+    is_lost || !(m[r].is_primitive() || m[a].resource.is_some_and(stays))
 }
 
 /// Frees the steps that can or must go on from inputs that will never run. Those of `in_use` keep waiting.
