@@ -22,7 +22,7 @@ pub fn data(name: &str) -> PathBuf {
 pub fn corpus(name: &str) -> PathBuf {
     let corpora = std::env::var_os("METRONOME_CORPUS").unwrap_or_else(|| "../shared/corpus".into());
     let directory = Path::new(ROOT).join("../..").join(corpora).join(name);
-    assert!(directory.is_dir(), "no corpus at {}: see METRONOME_CORPUS in docs/testing.md", directory.display());
+    assert!(directory.exists(), "no corpus at {}: see METRONOME_CORPUS in docs/testing.md", directory.display());
     directory
 }
 

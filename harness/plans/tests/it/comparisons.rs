@@ -13,7 +13,8 @@ use rand::{RngExt, SeedableRng};
 use rayon::prelude::*;
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 
 const INPUTS_PER_SEED: usize = 10;
 /// Reducing takes long, so only this many failures of a run are reduced, or as many as `METRONOME_REDUCE` says.
@@ -216,8 +217,11 @@ pub(crate) fn in_turn(mut paths: Vec<PathBuf>) -> impl Fn(u64) -> Document + Syn
     move |seed| read(&paths[usize::try_from(seed).unwrap() % paths.len()])
 }
 
-pub(crate) fn published() -> Vec<PathBuf> {
-    ["cibs", "crm", "started"].iter().flat_map(|it| entries(&testkit::corpus("published").join(it))).collect()
+/// The published configurations, which are unpacked into a directory.
+pub(crate) fn published(directory: &Path) -> Vec<PathBuf> {
+    let archive = testkit::corpus("published.tar.xz");
+    assert!(Command::new("tar").arg("-xf").arg(archive).current_dir(directory).status().unwrap().success());
+    ["cibs", "crm", "started"].iter().flat_map(|it| entries(&directory.join(it))).collect()
 }
 
 pub(crate) fn generated(seed: u64) -> Document {
@@ -225,9 +229,10 @@ pub(crate) fn generated(seed: u64) -> Document {
 }
 
 #[test]
-#[ignore = "needs corpus:published"]
+#[ignore = "needs corpus:published.tar.xz"]
 fn oracle_passes_on_published_configurations() {
-    sweep(0..3, in_turn(published()));
+    let directory = tempfile::tempdir().unwrap();
+    sweep(0..3, in_turn(published(directory.path())));
 }
 
 #[test]

@@ -42,9 +42,10 @@ fn difference(cluster: &Cluster, graph: &CompactGraph) -> Option<String> {
 }
 
 #[test]
-#[ignore = "needs corpus:published crm_simulate"]
+#[ignore = "needs corpus:published.tar.xz crm_simulate"]
 fn reference_plans_agree_with_crm_simulate() {
-    let (configuration, mut total, mut wrong) = (in_turn(published()), 0, Vec::new());
+    let unpacked = tempfile::tempdir().unwrap();
+    let (configuration, mut total, mut wrong) = (in_turn(published(unpacked.path())), 0, Vec::new());
     for seed in testkit::seeds(0..10) {
         let cluster = Cluster::of(configuration(seed));
         let Some(mut events) = Events::new(&cluster, seed) else { continue };

@@ -3,7 +3,7 @@
 use super::create::{create_op, first, set_meta};
 use crate::scheduler::graph::{self, CompactGraph, Step};
 use crate::scheduler::model::{
-    ActionFlags, ActionIx, Kind, Kinds, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Task,
+    ActionFlags, ActionIx, ActionKey, Kind, Kinds, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Task,
 };
 use crate::scheduler::ordering::order;
 use crate::scheduler::planner::{Level, Revision, ordered_pairs};
@@ -80,11 +80,21 @@ pub(crate) fn finish_migrations(m: &mut Model, graph: &mut CompactGraph) -> BTre
     let mut prerequisites = BTreeMap::<_, Vec<_>>::new();
     ordered_pairs(m).into_iter().for_each(|(first, then)| prerequisites.entry(then).or_default().push(first));
     for (r, (entry, source, target)) in departures {
-        let mut needed = prerequisites.get(&m.top(r)).into_iter().flatten().copied().chain([m.top(r)]);
+        let needed = prerequisites.get(&m.top(r)).into_iter().flatten().copied();
         if !may_finish(m, r, [source, target])
-            || needed.any(|it| is_broken(m, it, target))
+            || needed.clone().chain([m.top(r)]).any(|it| is_broken(m, it, target))
             || digest::compare(m, r, source, entry) != Match::Same
         {
+            continue;
+        }
+        // After a refresh, only their probes show whether the prerequisites run.
+        let absent = Vec::from_iter(needed.filter(|&it| is_absent(m, it, target)).flat_map(|it| m.leaves(it)));
+        if !absent.is_empty() {
+            let is_due = |step: &&Step| step.inputs.is_empty() && step.action.is_probe();
+            let probes = graph.steps.iter().filter(is_due).map(|step| step.action.element.id);
+            ids.extend(
+                probes.filter(|&id| m[ActionIx::new(id as usize - 1)].resource.is_some_and(|it| absent.contains(&it))),
+            );
             continue;
         }
         let Some(a) = next_step(m, r, source, target) else { continue };
@@ -139,6 +149,16 @@ fn is_broken(m: &Model, top: ResourceIx, node: NodeIx) -> bool {
         let mut nodes = m[r].active.iter().copied().filter(|&it| it == node || m[top].kind() < Kind::Clone);
         nodes.any(|it| m[it].unclean() || m.has_failed_on(r, it))
     })
+}
+
+/// Whether a prerequisite runs nowhere, or is a clone that has yet to be probed or started on the node.
+fn is_absent(m: &Model, top: ResourceIx, node: NodeIx) -> bool {
+    let leaves = m.leaves(top);
+    let is_due = |&r: &ResourceIx| {
+        let mut actions = m[r].actions.iter().map(|&a| &m[a]).filter(|it| it.flags.has(ActionFlags::IN_GRAPH));
+        actions.any(|it| it.node == Some(node) && [Task::Monitor, Task::Start].map(ActionKey::of).contains(&it.key))
+    };
+    leaves.iter().all(|&r| m[r].active.is_empty()) || (m[top].kind() == Kind::Clone && leaves.iter().any(is_due))
 }
 
 /// The `migrate_from` or the stop on the source, unless the plan goes on with the migration by itself.

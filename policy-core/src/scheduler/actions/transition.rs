@@ -109,7 +109,8 @@ fn plan(m: &mut Model, r: ResourceIx) -> Plan {
     if both && plan.may_migrate && all == 2 && current == source && assigned == target {
         // The migration continues.
     } else if source.is_some() || target.is_some() {
-        plan.needs_stop = true;
+        // An unmanaged resource cannot restart, and neither should its dependents.
+        plan.needs_stop |= !m.strict.enabled || m[r].is(ResourceFlags::MANAGED);
         plan.may_migrate = false;
         // Until its `migrate_from`, a connection is open only on the source, so actions have to go through that.
         if m.strict.enabled && m[r].is(ResourceFlags::REMOTE_CONNECTION) {

@@ -49,6 +49,17 @@ impl Switchover {
     }
 }
 
+/// Whether all that is to run with the promoted instance is allowed on a node.
+fn admits_dependents(m: &Model, clone: ResourceIx, node: NodeIx) -> bool {
+    let colocations = m[clone].with_this.iter().map(|&it| &m[it]);
+    let bound = colocations.filter(|it| it.score.is_infinite() && it.primary_role == Some(Role::Promoted));
+    let mut dependents = bound.filter(|it| m.text(it.node_attribute) == "#uname").flat_map(|it| m.leaves(it.dependent));
+    dependents.all(|r| {
+        let is_wanted = m[r].is(ResourceFlags::MANAGED) && m[r].target_role != Some(Role::Stopped);
+        !is_wanted || m[r].instance.is_some() || m[r].table.score(node).is_some_and(|it| !it.is_neg_infinite())
+    })
+}
+
 /// The nodes on which the switchovers of a clone are finished. There are none while no instance has been demoted.
 pub(super) fn targets(m: &Model, clone: ResourceIx) -> Vec<NodeIx> {
     let own = m.strict.switchovers.iter().filter(|it| it.clone == m.id(clone));
@@ -58,7 +69,8 @@ pub(super) fn targets(m: &Model, clone: ResourceIx) -> Vec<NodeIx> {
         let max = m[clone].clone_state().and_then(|it| usize::try_from(it.promoted_max).ok());
         max.unwrap_or(0).saturating_sub(promoted().count())
     };
-    let open: Vec<_> = own.filter_map(|it| Some(it.resolve(m)?.1)).filter(is_open).collect();
+    let nodes = own.filter_map(|it| Some(it.resolve(m)?.1)).filter(is_open);
+    let open: Vec<_> = nodes.filter(|&node| admits_dependents(m, clone, node)).collect();
     if open.is_empty() { open } else { open.into_iter().take(vacant()).collect() }
 }
 

@@ -1,5 +1,6 @@
 //! Every step of a graph can be reached: none waits for an action that the graph lacks, or for itself.
 
+use super::blocked::{is_fixed, is_held};
 use super::guests::probed;
 use super::presence::{action_of, action_with_id, is_planned, planned, primitives};
 use super::safeguards::Safeguards;
@@ -30,7 +31,10 @@ fn is_dispensable(m: &Model, missing: ActionIx, a: ActionIx) -> bool {
     let is_lost = !m.quorate && m[missing].node != m[a].node && m[r].is(ResourceFlags::MANAGED);
     // A managed member of an unmanaged group or clone could not start again.
     let stays = |it: ResourceIx| !m[r].is(ResourceFlags::MANAGED) && m.is_ancestor(r, it) && !must_end(m, it);
-    is_lost || !(m[r].is_primitive() || m[a].resource.is_some_and(stays))
+    // A failed resource ends under a blocked dependent. Under an unmanaged one, a failed stop would fence that.
+    let is_unmanaged = |&it: &ResourceIx| !m[it].active.is_empty() && is_fixed(m, it) && !is_held(m, it);
+    let is_in_use = |it| m.top_with_bundle(it) != m.top_with_bundle(r) && m.leaves(r).iter().any(is_unmanaged);
+    is_lost || !(m[r].is_primitive() || m[a].resource.is_some_and(|it| stays(it) || is_in_use(it)))
 }
 
 /// Frees the steps that can or must go on from inputs that will never run. Those of `in_use` keep waiting.

@@ -252,7 +252,7 @@ impl Safeguards {
                 // The fencing of a guest may consist of this very stop.
                 Some(own) if m[own].pseudo() && m[it.node].is_guest() => {}
                 Some(own) => self.order(own, end),
-                None if may_stay => {}
+                None if may_stay && !is_fixed(m, dependent) => {}
                 None if !is_fixed(m, dependent) && is_reachable(m, it.node) && !m.is_revised(restart) => {
                     self.revise(restart, end, reason());
                 }

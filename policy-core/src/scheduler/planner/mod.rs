@@ -207,8 +207,8 @@ impl Draft {
         }
         safeguards.apply(&mut graph);
         graph.steps.retain(|step| !ids.contains(&step.action.element.id));
+        graph.needs_next_plan = !finishing.is_empty() || ends_migration(&model, &graph);
         graph.steps.append(&mut finishing);
-        graph.needs_next_plan = ends_migration(&model, &graph);
         switchovers::pass_on(&model, unfinished, &mut graph);
         graph.header.recheck_by = model.next_expiry();
         let Safeguards { blocked, reasons, postponed, pending, cycles, .. } = safeguards;

@@ -6,6 +6,7 @@
 use super::blocked::{is_fixed, is_held, needed_by};
 use super::guests::probed;
 use super::presence::{Level, action_of, action_with_id, host, is_planned, is_reachable, presences, primitives};
+use super::probes::capacity_freed;
 use super::safeguards::Safeguards;
 use super::surplus::whole;
 use super::withhold::relations;
@@ -28,19 +29,28 @@ struct Component<'g> {
     steps: Vec<&'g Step>,
 }
 
-/// Shutdowns belong to none: they wait for all that is on their nodes.
+/// Whether a step concerns a whole node, and so belongs to no component. An unfencing does: it restarts resources.
+fn is_shared(m: &Model, step: &Step) -> bool {
+    let fences = step.action.meta("stonith_action").is_some_and(|it| it != "on");
+    fences || m[action_of(step)].task == Task::DoShutdown || frees_capacity(m, action_of(step))
+}
+
+fn frees_capacity(m: &Model, a: ActionIx) -> bool {
+    m[a].resource.is_none() && m[a].node.is_some_and(|node| capacity_freed(m, node) == Some(a))
+}
+
 fn components<'g>(m: &Model, graph: &'g CompactGraph) -> impl Iterator<Item = Component<'g>> {
     let of = |r| whole(m, r).index();
     let of_action = |a: ActionIx| m[a].resource.map_or(m.resources.len() + a.index(), of);
-    let is_part = |&a: &ActionIx| m[a].task != Task::DoShutdown && is_planned(m, a);
-    let steps = || graph.steps.iter().filter(|step| is_part(&action_of(step)));
+    let steps = || graph.steps.iter().filter(|step| !is_shared(m, step));
+    let parts = BTreeSet::from_iter(steps().map(action_of).filter(|&a| is_planned(m, a)));
     let mut sets = UnionFind::<usize>::new(m.resources.len() + m.actions.len());
     let related = relations(m).into_iter().flat_map(|(a, all)| all.into_iter().map(move |b| (a, b)));
     let nodes = |r: ResourceIx| m[r].active.iter().copied().chain(m[r].assigned_node());
     let hosted = primitives(m).flat_map(|r| nodes(r).filter_map(move |node| Some((r, m[node].connection?))));
     related.chain(hosted).for_each(|(a, b)| _ = sets.union(of(a), of(b)));
-    for step in steps() {
-        let inputs = step.inputs.iter().map(|&id| action_with_id(id)).filter(is_part);
+    for step in steps().filter(|step| parts.contains(&action_of(step))) {
+        let inputs = step.inputs.iter().map(|&id| action_with_id(id)).filter(|it| parts.contains(it));
         inputs.for_each(|input| _ = sets.union(of_action(input), of_action(action_of(step))));
     }
     let mut all = BTreeMap::<usize, Component<'_>>::new();
@@ -169,8 +179,10 @@ impl Safeguards {
         self.add_inputs(graph);
         for at in Sequence::of(&*graph).order {
             let (a, step) = (action_of(&graph.steps[at]), &mut graph.steps[at]);
-            // A node does not wait for another one whose shutdown is postponed.
-            let is_apart = |input: ActionIx| m[a].task == Task::DoShutdown && m[input].node != m[a].node;
+            // A node does not wait for another one whose shutdown is postponed. What needs the capacity of a postponed
+            // stop waits for that directly.
+            let is_apart =
+                |input: ActionIx| frees_capacity(m, a) || (m[a].task == Task::DoShutdown && m[input].node != m[a].node);
             step.inputs.retain(|&id| !is_apart(action_with_id(id)) || !dropped.contains_key(&action_with_id(id)));
             if let Some(reason) = step.inputs.iter().find_map(|&id| dropped.get(&action_with_id(id))).cloned() {
                 dropped.entry(a).or_insert(reason);

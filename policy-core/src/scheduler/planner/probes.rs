@@ -169,6 +169,6 @@ fn prerequisites(m: &Model) -> impl Iterator<Item = (ResourceIx, ResourceIx)> {
 }
 
 /// The pseudo-action that all starts and migrations wait for if they need capacity on this node.
-fn capacity_freed(m: &Model, node: NodeIx) -> Option<ActionIx> {
+pub(super) fn capacity_freed(m: &Model, node: NodeIx) -> Option<ActionIx> {
     m.singletons.get(&m.symbols.find(&load_stopped_key(m, node))?).copied()
 }

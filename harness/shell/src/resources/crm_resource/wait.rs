@@ -6,6 +6,7 @@ use crate::failure::{Failure, TOO_LATE};
 use cib_core::rules::parse_milliseconds;
 use harness_client::clock::Timer;
 use harness_client::waiting_reasons;
+use policy_core::display::report::why_waiting;
 use policy_core::scheduler::model::Model;
 use std::time::Duration;
 
@@ -44,7 +45,12 @@ pub(super) fn wait(call: &mut Call<'_>) -> Result<(), Failure> {
 pub(super) fn pending(reading: &Reading) -> Result<Vec<String>, Failure> {
     let plan = plan(&reading.document)?;
     let mut lines = unfinished(&reading.model);
-    let real = plan.outstanding(&reading.document).into_iter().filter(|action| action.operation != "notify");
+    // Only the coordinator knows who holds a disk or address, so it may postpone more than this plan does.
+    let m = &plan.model;
+    let waits = |r| m.leaves(m.top(r)).into_iter().any(|leaf| why_waiting(m, leaf).is_some());
+    let is_postponed = |id: u32| m.actions[id as usize - 1].resource.is_some_and(waits);
+    let outstanding = plan.outstanding(&reading.document).into_iter();
+    let real = outstanding.filter(|action| action.operation != "notify" && !is_postponed(action.id));
     lines.extend(real.map(|action| {
         let place = action.node.as_ref().map(|node| format!("\ton {}", node.name)).unwrap_or_default();
         format!("Action {}: {}{place}", action.id, action.key)
