@@ -109,8 +109,8 @@ impl Planner<'_> {
             if round == 1 && graph.steps.iter().any(|step| task(step) == Task::Stop && deletes_score(step)) {
                 let mut stops = graph.clone();
                 stops.steps.retain(|step| !matches!(task(step), Task::Start | Task::MigrateTo));
-                if placements(&self.draft_after(&mut cib.clone(), (model, now), &stops, pins)?.model, true) == states[0]
-                {
+                let again = placements(&self.draft_after(&mut cib.clone(), (model, now), &stops, pins)?.model, true);
+                if given_up(model).is_subset(&again) && again.len() >= states[1].len() {
                     return Ok(Forecast::Oscillates(states));
                 }
             }
