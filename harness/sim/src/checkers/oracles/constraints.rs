@@ -1,7 +1,7 @@
 //! Safety rule 14: agents obey mandatory orderings, and a settled cluster obeys mandatory colocations.
 //!
 //! The constraints are read from the XML, independently of the scheduler: plain ones, sequential sets, and groups.
-//! Bundles and relations between sets are not judged.
+//! Bundles, relations between sets, and orderings after a clone with `clone-min` are not judged.
 
 use crate::checkers::configuration::{entries, has_maintenance, node_is, primitives_in, related, values};
 use crate::checkers::section;
@@ -92,7 +92,13 @@ fn orderings(cib: &Document) -> impl Iterator<Item = [End<'_>; 2]> {
         matches!(cib.attr(order, "kind").or(cib.attr(order, "score")), None | Some("Mandatory" | "INFINITY"))
             && is_true(cib.attr(order, "symmetrical").or(Some("true")))
     };
-    let orders = section(cib, "constraints", "rsc_order").filter(is_mandatory);
+    // With `clone-min`, a dependent need not wait for all instances. The plan checker requires a complete one.
+    let needs_all = |&order: &XmlNode| {
+        let first = End::new(cib, cib.attr(order, "first"), None);
+        let sets = first.into_iter().flat_map(|it| cib.children_named(it.resource, "meta_attributes"));
+        sets.flat_map(|set| values(cib, set, "clone-min")).all(|minimum| minimum == "0")
+    };
+    let orders = section(cib, "constraints", "rsc_order").filter(is_mandatory).filter(needs_all);
     orders
         .flat_map(|it| pairs(cib, it, [["first", "first-action"], ["then", "then-action"]], "action"))
         .chain(groups(cib, "ordered"))
