@@ -9,6 +9,7 @@ use harness_ownership::{Outcome, Role};
 use policy_core::coordinator::controller::{Controller, Operation, Report, op_status};
 use policy_core::scheduler::graph::Primitive;
 use policy_core::scheduler::holdings::Holding;
+use policy_core::scheduler::status::RUNS_OUTSIDE;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -132,7 +133,9 @@ impl Definition {
     /// A probe that no plan has asked for.
     pub(crate) fn probe(&self, remote: Option<&str>, resource: &str) -> Operation {
         let mut parameters = (*self.parameters).clone();
-        parameters.retain(|it, _| !matches!(it.strip_prefix(META), Some("name" | "interval" | "on_fail" | "reprobe")));
+        parameters.retain(|it, _| {
+            !matches!(it.strip_prefix(META), Some("name" | "interval" | "on_fail" | "reprobe" | RUNS_OUTSIDE))
+        });
         parameters.extend(resource.split_once(':').map(|(_, number)| (format!("{META}clone"), number.to_owned())));
         Operation {
             call: 0,
@@ -205,9 +208,15 @@ impl<'a> Observation<'a> {
         self.task == "monitor" && (self.has_code(&PROMOTED) || self.has_code(&UNPROMOTED))
     }
 
+    /// Whether it is a probe in a guest, of a resource that belongs and runs outside it, and has no answer ([OW-2.3]).
+    pub(crate) fn fails_in_guest(&self) -> bool {
+        let has_answer = self.finds_it_running() || self.has_code(&[7]) || self.status == op_status::CANCELLED;
+        self.is_probe() && !has_answer && self.definition.has_parameter(&format!("{META}{RUNS_OUTSIDE}"), "true")
+    }
+
     /// The scheduler reads such a probe as "not running" ([ST-10.7]).
     fn is_not_installed(&self) -> bool {
-        self.has_code(&[2, 5]) || self.status == op_status::NOT_INSTALLED
+        self.has_code(&[2, 5]) || self.status == op_status::NOT_INSTALLED || self.fails_in_guest()
     }
 
     /// What it proves ([OW-3.1]).

@@ -44,7 +44,9 @@ impl Machines {
         let is_new =
             seen.is_probe() && seen.outcome() != Outcome::Stopped && !claims.has_claim(cx, remote, seen.resource);
         let former = if is_new { self.former_ids(cx, claims, remote, seen) } else { Vec::new() };
-        let Some(machine) = self.get(remote) else { return Judgement::Unrecorded(report) };
+        let Some(machine) = self.get(remote) else {
+            return Judgement::Unrecorded(if seen.fails_in_guest() { report.masked() } else { report });
+        };
         let outcome = machine.inventory.judge(former.first().map_or(seen.resource, |it| it), seen.outcome());
         let finds_nothing = matches!(seen.outcome(), Outcome::Stopped | Outcome::NotInstalled);
         match machine.probes.remove(&call) {
@@ -93,6 +95,7 @@ impl Machines {
                 let exit_reason = format!("It may still be running, but its agent cannot check that: {detail}");
                 report = Report { rc: 1, op_status: op_status::DONE, exit_reason, ..report };
             }
+            _ if seen.fails_in_guest() => report = report.masked(),
             _ => {}
         }
         let may_have_migrated = seen.task == "migrate_to" && (report.rc == 0 || report.op_status == op_status::TIMEOUT);

@@ -98,7 +98,7 @@ impl Controller {
                 // the next demotion, and that would fail too.
                 self.record_loss(now, remote);
             }
-            let report = self.failed_now(now, 1, op_status::NOT_CONNECTED, reason);
+            let report = self.failed_now(now, 1, op_status::NOT_CONNECTED, reason).of_unanswered(&operation);
             return self.synthesize(&operation, report);
         }
         if primitive.class.is_none() || primitive.agent.is_none() {

@@ -4,6 +4,7 @@ use super::FeatureSet;
 use super::agent::{AgentMeta, name_list};
 use crate::coordinator::transition::{TransitionKey, TransitionMagic};
 use crate::scheduler::graph::Primitive;
+use crate::scheduler::status::RUNS_OUTSIDE;
 use cib_core::xml::{Document, XmlNode};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -137,6 +138,21 @@ pub struct Report {
 }
 
 impl Report {
+    /// This failure as "not installed", which calls for no recovery. That is the result of a probe in a guest of what
+    /// [runs outside](RUNS_OUTSIDE) it.
+    #[must_use]
+    pub fn masked(self) -> Report {
+        let code = format!("status {}, exit code {}", self.op_status, self.rc);
+        let detail = if self.exit_reason.is_empty() { &code } else { &self.exit_reason };
+        let exit_reason = format!("It runs outside this guest, and its probe here has failed: {detail}");
+        Report { rc: 5, op_status: op_status::DONE, exit_reason, ..self }
+    }
+
+    /// This failure as the result of an operation whose machine has not answered.
+    pub(super) fn of_unanswered(self, operation: &Operation) -> Report {
+        if operation.meta(RUNS_OUTSIDE).is_some() { self.masked() } else { self }
+    }
+
     /// Status and exit code for a coordinator of this feature set. Older ones have no status for a broken connection,
     /// nor for an operation that cannot be executed ([CT-7.10]).
     fn codes_for(&self, feature_set: &str) -> (i32, i32) {

@@ -91,7 +91,8 @@ impl Controller {
                 self.cancelled(&record);
             } else if fails(&record) {
                 let reason = "Action was pending when executor connection was dropped";
-                let mut report = self.failed_now(now, 1, op_status::NOT_CONNECTED, reason);
+                let mut report =
+                    self.failed_now(now, 1, op_status::NOT_CONNECTED, reason).of_unanswered(&record.operation);
                 (report.started, report.changed) = (record.report.started.max(1), record.report.started.max(1));
                 self.take_report(Some(name), record.operation.call, report);
             }

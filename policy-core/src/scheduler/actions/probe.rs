@@ -11,7 +11,7 @@ use crate::scheduler::model::{
 };
 use crate::scheduler::ordering::order;
 use crate::scheduler::planner::{Level, reprobes};
-use crate::scheduler::status::awaits_maintenance;
+use crate::scheduler::status::{RUNS_OUTSIDE, awaits_maintenance};
 use crate::scheduler::survivors::{instances, may_have_survived};
 use std::collections::BTreeMap;
 
@@ -53,7 +53,9 @@ pub(crate) fn probes(m: &mut Model) {
             for r in m.leaves(top) {
                 if !(is_beside || is_needed(r)) {
                     probe(m, r, node);
-                } else if !(is_needed(r) && starts_after_guest(m, r, node, guest)) && !runs_outside(m, r, node) {
+                } else if runs_outside(m, r, node) {
+                    probe_for_copy(m, r, node);
+                } else if !(is_needed(r) && starts_after_guest(m, r, node, guest)) {
                     last_probes.extend(probe(m, r, node).then_some((r, node)));
                 }
             }
@@ -64,9 +66,20 @@ pub(crate) fn probes(m: &mut Model) {
     }
 }
 
-/// Whether a resource that belongs outside a guest was found there. Its agent may fail inside, so it is not probed.
+/// Whether a resource is active, and nothing says that it may be so in this guest.
 fn runs_outside(m: &Model, r: ResourceIx, guest: NodeIx) -> bool {
-    !(m[r].active.is_empty() || m[r].known.contains(guest) || may_be_active(m, r, guest))
+    let has_lost_track = || histories(m, r, guest).any(|h| m[h].entries.is_empty());
+    !(m[r].active.is_empty() || m[r].active.contains(&guest) || has_lost_track())
+}
+
+/// Looks in a guest for a second copy of a resource that belongs outside it, and whose agent may not work there. The
+/// probe waits for a plan in which the guest is connected, because the connection may be ordered after the resource.
+fn probe_for_copy(m: &mut Model, r: ResourceIx, guest: NodeIx) {
+    if is_probed_at_once(m, guest) && probe_primitive(m, r, guest) {
+        for a in find_loose(m, r, ActionKey::of(Task::Monitor), Some(guest)) {
+            set_meta(m, a, RUNS_OUTSIDE, "true");
+        }
+    }
 }
 
 /// If a member finds such a resource, that aborts the transition before the probe in the guest.

@@ -33,6 +33,9 @@ use std::ops::Range;
 /// The attribute of a `node_state` that lists the resources whose histories maintenance may have outdated ([OW-11]).
 pub const REPROBE: &str = super::planner::reprobes::REPROBE;
 
+/// The meta-attribute of a probe in a guest whose failure is recorded as "not installed" ([OW-2.3]).
+pub const RUNS_OUTSIDE: &str = "runs_outside";
+
 /// The attribute of an `lrm_resource` by which a coordinator tells the planner that the instance may be promoted.
 pub const PROMOTION_CLAIM: &str = "promotion-claim";
 
