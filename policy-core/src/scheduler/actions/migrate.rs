@@ -81,10 +81,12 @@ pub(crate) fn finish_migrations(m: &mut Model, graph: &mut CompactGraph) -> BTre
     ordered_pairs(m).into_iter().for_each(|(first, then)| prerequisites.entry(then).or_default().push(first));
     for (r, (entry, source, target)) in departures {
         let needed = prerequisites.get(&m.top(r)).into_iter().flatten().copied();
-        if !may_finish(m, r, [source, target])
-            || needed.clone().chain([m.top(r)]).any(|it| is_broken(m, it, target))
-            || digest::compare(m, r, source, entry) != Match::Same
-        {
+        let is_wanted = |m: &mut Model| {
+            instances(m, r).any(|it| keeps_running(m, it))
+                && !needed.clone().chain([m.top(r)]).any(|it| is_broken(m, it, target))
+                && digest::compare(m, r, source, entry) == Match::Same
+        };
+        if !may_finish(m, r, [source, target]) || !(cannot_stop(m, r, source) || is_wanted(m)) {
             continue;
         }
         // After a refresh, only their probes show whether the prerequisites run.
@@ -98,7 +100,7 @@ pub(crate) fn finish_migrations(m: &mut Model, graph: &mut CompactGraph) -> BTre
             continue;
         }
         let Some(a) = next_step(m, r, source, target) else { continue };
-        m[a].flags.insert(ActionFlags::IN_GRAPH);
+        m[a].flags.insert(ActionFlags::RUNNABLE | ActionFlags::IN_GRAPH);
         graph.steps.retain(|step| step.action.element.id != a.number());
         graph.steps.push(Step::new(m[r].priority.max(0), graph::action(m, a), Vec::new()));
         ids.insert(a.number());
@@ -127,20 +129,26 @@ fn is_up(m: &Model, node: NodeIx) -> bool {
     m[node].online() && !m[node].flags.any(NodeFlags::UNCLEAN | NodeFlags::REMOTE_RESET | NodeFlags::MAINTENANCE)
 }
 
-/// Whether a resource is healthy, is to keep running, and both ends of its migration can be told what to do.
+fn keeps_running(m: &Model, r: ResourceIx) -> bool {
+    m[r].assigned.is_some() && first(m, r, Task::Start, None).is_some_and(|a| m[a].runnable())
+}
+
+/// Whether the stop on the source is blocked, as by a dependent, so that the migration cannot be broken off either.
+fn cannot_stop(m: &Model, r: ResourceIx, source: NodeIx) -> bool {
+    !m[r].is(ResourceFlags::FAILED) && first(m, r, Task::Stop, Some(source)).is_some_and(|a| !m[a].runnable())
+}
+
+/// Whether a resource is managed, and both ends of its migration can be told what to do.
 fn may_finish(m: &Model, r: ResourceIx, ends: [NodeIx; 2]) -> bool {
     let is_open = |connection: ResourceIx| {
         !m[connection].is(ResourceFlags::FAILED) && matches!(m[connection].active[..], [member] if is_up(m, member))
     };
     let is_usable = |node: NodeIx| is_up(m, node) && m[node].connection.is_none_or(is_open);
-    let keeps_running =
-        |r: ResourceIx| m[r].assigned.is_some() && first(m, r, Task::Start, None).is_some_and(|a| m[a].runnable());
     m.has_or_ignores_quorum()
         && m[r].is(ResourceFlags::MANAGED)
         && !m[r].flags.any(ResourceFlags::START_PENDING | ResourceFlags::BLOCKED | ResourceFlags::REMOVED)
         && m[r].active.iter().all(|node| ends.contains(node))
         && ends.into_iter().all(is_usable)
-        && instances(m, r).any(keeps_running)
 }
 
 /// Whether a part of a top-level resource has failed or is lost. Of a clone, only the instance on the node counts.
@@ -163,15 +171,16 @@ fn is_absent(m: &Model, top: ResourceIx, node: NodeIx) -> bool {
 
 /// The `migrate_from` or the stop on the source, unless the plan goes on with the migration by itself.
 fn next_step(m: &mut Model, r: ResourceIx, source: NodeIx, target: NodeIx) -> Option<ActionIx> {
+    let is_blocked = cannot_stop(m, r, source);
     if m[r].dangling.contains(&source) {
         let is_planned = |&a: &ActionIx| m[a].flags.has(ActionFlags::IN_GRAPH);
         let mut stops = instances(m, r).filter_map(|it| first(m, it, Task::Stop, Some(target)));
         let leaves_again = stops.any(|a| is_planned(&a));
-        return first(m, r, Task::Stop, Some(source)).filter(|a| leaves_again && is_planned(a));
+        return first(m, r, Task::Stop, Some(source)).filter(|a| is_blocked || (leaves_again && is_planned(a)));
     }
     // An ordering can have created one that is part of no migration.
     let continues = |a: ActionIx| m[a].flags.has(ActionFlags::MIGRATABLE);
-    (!first(m, r, Task::MigrateFrom, Some(target)).is_some_and(continues)).then(|| {
+    (is_blocked || !first(m, r, Task::MigrateFrom, Some(target)).is_some_and(continues)).then(|| {
         let a = create_op(m, r, Task::MigrateFrom, Some(target), false);
         set_ends(m, a, source, target);
         a

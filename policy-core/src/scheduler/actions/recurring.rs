@@ -8,8 +8,8 @@ use crate::scheduler::model::{
     Task, sym,
 };
 use crate::scheduler::ordering::order;
-use crate::scheduler::status::active_range;
 use crate::scheduler::status::order::sorted;
+use crate::scheduler::status::{active_range, digest};
 
 /// Plans the recurring operations of a primitive `[AC-11.2]`.
 pub(super) fn plan(m: &mut Model, r: ResourceIx) {
@@ -34,12 +34,18 @@ pub(super) fn plan(m: &mut Model, r: ResourceIx) {
 }
 
 impl Model {
-    /// Creates the recurring operations that a primitive lacks in its present role on its present node.
+    /// Creates the recurring operations that a primitive lacks in its present role on its present node. There are none
+    /// if its parameters have changed since its start: they would check a service that does not run yet, and fail.
     pub(crate) fn missing_monitors(&mut self, r: ResourceIx) -> Vec<ActionIx> {
         let Some(node) = self.current_node(r) else { return Vec::new() };
-        let mut running = Vec::new();
+        let (mut running, mut starts) = (Vec::new(), Vec::new());
         for sorted in histories(self, r, node).map(|history| sorted(self, history)) {
-            running.extend(active_range(self, &sorted).iter().map(|&it| (self[it].task, self[it].interval_ms)));
+            let entries = active_range(self, &sorted);
+            running.extend(entries.iter().map(|&it| (self[it].task, self[it].interval_ms)));
+            starts.extend(entries.first().filter(|&&it| self[it].interval_ms == 0));
+        }
+        if starts.into_iter().any(|start| digest::compare(self, r, node, start).differs()) {
+            return Vec::new();
         }
         let (present, mut missing) = (self[r].role, Vec::new());
         for op in self[r].ops() {
