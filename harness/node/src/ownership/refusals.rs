@@ -13,7 +13,7 @@ use harness_ownership::{Name, Refusal};
 use policy_core::coordinator::attributes::Request;
 use policy_core::coordinator::controller::Operation;
 use policy_core::display::report::{REFUSED, WAITING};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// How long a refusal is remembered. A plan that fails is repeated at least once a minute.
@@ -30,6 +30,8 @@ pub(super) struct Refusals {
     next_review: Option<Duration>,
     /// When this node last refused an operation of a resource, and whether an attribute says why.
     resources: BTreeMap<String, (Duration, bool)>,
+    /// The removed machines that the log has named since those refusals began.
+    removed: BTreeSet<Name>,
     /// Why the last plan of this coordinator makes a resource wait for an administrator.
     waiting: BTreeMap<String, String>,
 }
@@ -74,22 +76,28 @@ impl Ownership {
             }
         }
         let (gone, obstacles): (Vec<_>, Vec<_>) = obstacles.into_iter().partition(|it| self.is_gone(cx, &it.0));
-        for (machine, _) in obstacles.iter().filter(|_| !is_repeated) {
-            if self.is_removed(cx, machine) {
-                let name = name_of_machine(cx, machine);
-                self.outbox.call_attention(format!(
-                    "{name} is no longer configured, so the cluster can neither probe nor fence it. Add it again, or \
-                    stop its resources by hand and run `stonith_admin --confirm {}`",
-                    cib_core::quoting::shell(&name)
-                ));
-            }
-        }
+        obstacles.iter().for_each(|(machine, _)| self.name_removed_machine(cx, machine));
         gone.into_iter().for_each(|(machine, _)| self.record.declare_down(machine));
         self.outbox.push(Output::Drain);
         if !obstacles.is_empty() {
             self.send(Content::Refused(Box::new(Dispute { agent: operation.agent.clone(), obstacles })));
         }
         self.outbox.push(Output::Refuse(operation, refused.reason.to_string()));
+    }
+
+    /// Says once what to do about a removed machine. A member is removed, too, when its name joins with another id.
+    fn name_removed_machine(&mut self, cx: &Context<'_>, machine: &Name) {
+        if !self.is_removed(cx, machine) {
+            self.refusals.removed.remove(machine);
+        } else if self.refusals.removed.insert(machine.clone()) {
+            let name = name_of_machine(cx, machine);
+            let with_id = member_id(machine).map(|id| format!(" with the node id {id}")).unwrap_or_default();
+            self.outbox.call_attention(format!(
+                "{name} is no longer configured, so the cluster can neither probe nor fence it. Add it again{with_id}, \
+                or stop its resources by hand and run `stonith_admin --confirm {}`",
+                cib_core::quoting::shell(&name)
+            ));
+        }
     }
 
     /// The reason of a refusal names only machines, which misleads if their claims are on a deleted resource.
@@ -202,6 +210,9 @@ impl Ownership {
         let resources = &mut self.refusals.resources;
         let (ended, current) = std::mem::take(resources).into_iter().partition(|(_, it)| cx.now >= it.0 + LIFETIME);
         *resources = current;
+        if resources.is_empty() {
+            self.refusals.removed.clear();
+        }
         for (resource, (_, is_shown)) in BTreeMap::into_iter(ended) {
             if is_shown {
                 self.show_refusal(cx, &resource, None);
