@@ -3,7 +3,7 @@
 //! It is in use twice if two resources have it on different machines. They may only if the first configuration gives it
 //! to both, or if it can be shared and both are configured to run with it.
 
-use super::instances::{Active, Place};
+use super::instances::Place;
 use agents::model::World;
 use policy_core::scheduler::model::{Model, ResourceFlags, ResourceIx, Role, base_name};
 use std::collections::{BTreeMap, BTreeSet};
@@ -79,12 +79,18 @@ impl Handovers {
         self.in_use = world.instances().filter_map(|it| of(it.node, it.resource)).collect();
     }
 
-    /// What is wrong with the start of an instance. `may_share` says whether a primitive may run on several machines.
-    pub(super) fn check(&self, place: &Place, now: &Active, may_share: impl Fn(&str) -> bool) -> Option<String> {
+    /// What is wrong with the start of an instance beside the `active` ones. `may_share` says whether a primitive may
+    /// run on several machines.
+    pub(super) fn check<'a>(
+        &self,
+        place: &Place,
+        mut active: impl Iterator<Item = &'a Place>,
+        may_share: impl Fn(&str) -> bool,
+    ) -> Option<String> {
         let (used, id) = (self.in_use.get(place)?, base_name(&place.0));
         let has_it = |id: &str| self.configured.get(id).is_some_and(|all| all.contains(used));
         let had_it = |id: &str| self.stored.as_ref().and_then(|it| it.get(id)).is_some_and(|all| all.contains(used));
-        let (other, node) = now.keys().find(|it| {
+        let (other, node) = active.find(|it| {
             let other = base_name(&it.0);
             let is_meant = || has_it(id) && has_it(other) && [id, other].iter().any(|it| self.shareable.contains(*it));
             let is_allowed =

@@ -167,8 +167,10 @@ impl Instances {
             }
             let resource = base_name(instance);
             let is_configured = |it: &Place| self.configured.contains(base_name(&it.0));
-            // The limits of its current id apply.
-            if !is_configured(place) && now.keys().any(|it| is_configured(it) && self.is_alias(it, place)) {
+            // An instance that is also known by a current id is judged under that one.
+            let is_renamed =
+                |old: &Place| !is_configured(old) && now.keys().any(|it| is_configured(it) && self.is_alias(it, old));
+            if is_renamed(place) {
                 return None;
             }
             let limits = self.ordered_under.get(resource).unwrap_or(self.limits.get(resource)?);
@@ -191,7 +193,7 @@ impl Instances {
                     return Some((resource, format!("runs {text}")));
                 }
                 let may_share = |id: &str| self.limits.get(id).is_none_or(|it| !it.unique && it.active.in_cluster > 1);
-                if let Some(text) = self.handovers.check(place, now, may_share) {
+                if let Some(text) = self.handovers.check(place, now.keys().filter(|it| !is_renamed(it)), may_share) {
                     return Some((resource, text));
                 }
             }
@@ -225,6 +227,7 @@ fn services(model: &Model) -> impl Iterator<Item = (&str, &Resource)> {
 mod tests {
     use super::*;
     use crate::Builder;
+    use agents::standard::{AgentName, Call, RunId};
 
     /// Instances are written `ID@NODE`, with `*` if promoted.
     fn active(instances: &str) -> Active {
@@ -266,6 +269,34 @@ mod tests {
             let found = instances.check(&active(allowed), &too_many).unwrap_or_default();
             assert!(found.ends_with(finding), "{configuration}: {found}");
         }
+    }
+
+    #[test]
+    fn an_old_id_is_a_second_user_until_its_instance_is_found_under_the_new_one() {
+        let finding = |configuration: &str, running: &str| {
+            let old = "primitive old Dummy params state=/s\nclone set old meta globally-unique=true";
+            let (mut instances, mut world) = (checker(&[old, configuration]), World::new("test"));
+            let now = active(&format!("{running} new@b"));
+            for (resource, node) in now.keys() {
+                let call = Call {
+                    run: RunId(1),
+                    resource: resource.clone(),
+                    agent: AgentName::ocf("pacemaker", "Dummy"),
+                    action: "monitor".to_owned(),
+                    interval_ms: 0,
+                    timeout_ms: 0,
+                    parameters: std::sync::Arc::new([("state".to_owned(), "/s".to_owned())].into()),
+                };
+                world.note(node, &call, Some(Role::Started));
+            }
+            instances.identify(&world);
+            instances.check(&active(running), &now)
+        };
+        let single = "primitive new Dummy params state=/s";
+        let cloned = format!("{single}\nclone set new");
+        assert_eq!(finding(&cloned, "old:1@a").unwrap(), "new uses state=/s on b, while old:1 still does on a");
+        assert_eq!(finding(&cloned, "old:1@a new@a"), None);
+        assert_eq!(finding(single, "old:1@a new@a").unwrap(), "new runs on a and b at once");
     }
 
     #[test]
