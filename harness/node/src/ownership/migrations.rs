@@ -8,9 +8,11 @@ use crate::Plan;
 use crate::context::Context;
 use cib_core::xml::{Document, XmlNode};
 use harness_ownership::Name;
+use policy_core::scheduler::actions::{find_op, op_meta};
 use policy_core::scheduler::graph::Action;
-use policy_core::scheduler::model::{NodeFlags, ResourceFlags, base_name};
+use policy_core::scheduler::model::{NodeFlags, ResourceFlags, Task, base_name, sym};
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 /// Migrations that have not ended, by resource and target.
 #[derive(Clone, Debug, Default)]
@@ -19,6 +21,22 @@ pub(super) struct HiddenMigrations {
     open: Vec<(Name, Name)>,
     /// Those for which shutdowns have waited.
     awaited: BTreeMap<(Name, Name), Source>,
+    /// Those whose source is lost, and may not be fenced in time.
+    abandoned: BTreeMap<(Name, Name), Abandoned>,
+}
+
+impl HiddenMigrations {
+    pub(super) fn poll_timeout(&self) -> Option<Duration> {
+        self.abandoned.values().filter_map(|it| it.deadline).min()
+    }
+}
+
+#[derive(Clone, Debug)]
+struct Abandoned {
+    /// When its `migrate_to` has timed out at the latest; `None` once that has passed.
+    deadline: Option<Duration>,
+    /// The call of the target's first result that has shown the resource as stopped since then. It may be older.
+    doubted_call: Option<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -62,11 +80,25 @@ fn shows_stopped(cib: &Document, history: XmlNode) -> bool {
     })
 }
 
+/// The history of a resource on a node, if it shows it as stopped.
+fn stopped_history(cib: &Document, resource: &str, node: &str) -> Option<XmlNode> {
+    let state = states(cib).find(|&state| cib.attr(state, "uname") == Some(node))?;
+    history_in(cib, state, resource).filter(|&it| shows_stopped(cib, it))
+}
+
+/// The timeout of `migrate_to`, unless the resource would be left running on the target.
+fn migration_timeout(cx: &Context<'_>, resource: &str, target: &str) -> Option<Duration> {
+    let mut m = cx.read_model()?;
+    let r = m.resource(resource).or_else(|| m.resource(&*format!("{resource}:0")))?;
+    let is_managed = m[r].is(ResourceFlags::MANAGED) && !m[m.node(target)?].is(NodeFlags::MAINTENANCE);
+    let op = find_op(&m, r, Task::MigrateTo, 0);
+    let ms = op_meta(&mut m, r, Task::MigrateTo, 0, op, None).get(sym::TIMEOUT).filter(|_| is_managed)?;
+    m.text(ms).parse().ok().map(Duration::from_millis)
+}
+
 /// Empties a history that shows a resource as stopped.
 fn doubt_stop(cib: &mut Document, resource: &str, node: &str) {
-    let state = states(cib).find(|&state| cib.attr(state, "uname") == Some(node));
-    let history = state.and_then(|state| history_in(cib, state, resource)).filter(|&it| shows_stopped(cib, it));
-    for entry in history.into_iter().flat_map(|it| cib.children(it)).collect::<Vec<_>>() {
+    for entry in stopped_history(cib, resource, node).into_iter().flat_map(|it| cib.children(it)).collect::<Vec<_>>() {
         cib.remove(entry);
     }
 }
@@ -117,6 +149,41 @@ impl Ownership {
             }
         }
         self.hidden_migrations.open = hidden;
+        self.doubt_abandoned_targets(cx, cib);
+    }
+
+    /// The agent of a lost source can go on until that is fenced. So the target is probed once more after its timeout.
+    fn doubt_abandoned_targets(&mut self, cx: &Context<'_>, cib: &mut Document) {
+        let mut before = std::mem::take(&mut self.hidden_migrations.abandoned);
+        let record = &self.record;
+        let is_lost = |machine: &Name| member_id(machine).is_some_and(|id| !cx.group().contains(&id));
+        for (resource, target) in record.targets().filter(|(resource, to)| record.has_source(resource, to)) {
+            if !self.is_shared() || is_lost(target) || !record.owners(resource).any(is_lost) {
+                continue;
+            }
+            let (key, node) = ((resource.clone(), target.clone()), name_of_machine(cx, target));
+            let new = || {
+                let deadline = cx.now.saturating_add(migration_timeout(cx, resource, &node)?);
+                Some(Abandoned { deadline: Some(deadline), doubted_call: None })
+            };
+            let Some(mut it) = before.remove(&key).or_else(new) else { continue };
+            let last = stopped_history(cib, resource, &node).and_then(|history| last_entry(cib, history));
+            if let Some(call) = last.and_then(|last| cib.attr(last, "call-id")).filter(|_| it.deadline.is_none())
+                && it.doubted_call.get_or_insert_with(|| call.to_owned()) == call
+            {
+                doubt_stop(cib, resource, &node);
+            }
+            self.hidden_migrations.abandoned.insert(key, it);
+        }
+    }
+
+    /// Plans again when the `migrate_to` of a lost source has timed out.
+    pub(crate) fn expire_migrations(&mut self, cx: &Context<'_>) {
+        for it in self.hidden_migrations.abandoned.values_mut() {
+            if it.deadline.take_if(|at| *at <= cx.now).is_some() {
+                self.outbox.push(Output::PlanAgain("Migration timed out"));
+            }
+        }
     }
 
     /// The source and target of each migration that has not ended, unless a fencing of that source has failed.
@@ -147,17 +214,20 @@ impl Ownership {
         for (resource, target) in record.targets().filter(|(resource, target)| record.has_source(resource, target)) {
             let node = name_of_machine(cx, target);
             let mut sources = record.owners(resource).filter(|&it| it != target).map(|it| name_of_machine(cx, it));
-            let (HiddenMigrations { open, awaited }, key) =
+            let (HiddenMigrations { open, awaited, abandoned }, key) =
                 (&mut self.hidden_migrations, (resource.clone(), target.clone()));
             let fencing_failed = awaited.get(&key).is_some_and(|source| source.fencing_failed);
-            if shutdowns.iter().any(|it| is_on(&it.action, &node))
-                && let Some(name) = sources.find(|it| awaits_source(plan, resource, it, fencing_failed))
-            {
-                plan.awaits_migration = true;
-                plan.complaints.insert(format!("shutdowns wait, because {resource} may be migrating to {node}"));
-                open.push(key.clone());
-                awaited.insert(key, Source { name, fencing_failed });
+            if !shutdowns.iter().any(|it| is_on(&it.action, &node)) {
+                continue;
             }
+            if let Some(name) = sources.find(|it| awaits_source(plan, resource, it, fencing_failed)) {
+                awaited.insert(key.clone(), Source { name, fencing_failed });
+            } else if abandoned.get(&key).is_none_or(|it| it.deadline.is_none()) {
+                continue;
+            }
+            plan.awaits_migration = true;
+            plan.complaints.insert(format!("shutdowns wait, because {resource} may be migrating to {node}"));
+            open.push(key);
         }
     }
 
@@ -193,7 +263,8 @@ impl Ownership {
     /// Plans again when such a migration has ended. That is ordered before the result that would let the plan go on.
     pub(super) fn review_hidden_migrations(&mut self) {
         let record = &self.record;
-        let HiddenMigrations { open, awaited } = &mut self.hidden_migrations;
+        let HiddenMigrations { open, awaited, abandoned } = &mut self.hidden_migrations;
+        abandoned.retain(|(resource, to), _| record.has_source(resource, to));
         awaited.retain(|(resource, to), _| record.has_source(resource, to));
         if open.extract_if(.., |(resource, to)| !record.has_source(resource, to)).count() > 0 {
             self.outbox.push(Output::PlanAgain("Migration ended"));

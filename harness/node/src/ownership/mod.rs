@@ -161,7 +161,7 @@ impl Ownership {
     }
 
     pub(crate) fn poll_timeout(&self) -> Option<Duration> {
-        self.refusals.poll_timeout()
+        self.refusals.poll_timeout().into_iter().chain(self.hidden_migrations.poll_timeout()).min()
     }
 
     /// The ring has a transitional configuration, without these nodes.

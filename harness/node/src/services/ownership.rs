@@ -62,6 +62,7 @@ impl Services {
             self.with_ownership(now, |it, cx, _| it.review_obstacle(cx, obstacle, times));
         }
         self.with_ownership(now, |it, cx, _| it.expire_refusals(cx));
+        self.with_ownership(now, |it, cx, _| it.expire_migrations(cx));
     }
 
     /// Call this when the group has changed, or the new ring is synchronised.
