@@ -100,7 +100,7 @@ impl Work {
 pub struct Snapshot {
     pub(crate) stored: Arc<Cib>,
     pub(crate) request: ScheduleRequest,
-    pub(crate) newcomers: Vec<u32>,
+    pub(crate) context: PlanContext,
     pub(crate) options: Options,
 }
 
@@ -119,9 +119,7 @@ impl Snapshot {
     /// The actions that the scheduler would order, as operation keys with nodes; empty if the cluster is as configured.
     pub fn wanted(self) -> Vec<String> {
         let stored = Arc::unwrap_or_clone(self.stored).into_document();
-        let mut context = PlanContext::default();
-        context.newcomers = self.newcomers;
-        let Ok((input, plan)) = prepare_and_plan(stored, &self.request, &context, &self.options) else {
+        let Ok((input, plan)) = prepare_and_plan(stored, &self.request, &self.context, &self.options) else {
             return vec!["another configuration".to_owned()];
         };
         let planned = plan.outstanding(&input).into_iter().map(|action| match &action.node {

@@ -179,11 +179,10 @@ impl Ownership {
     }
 
     /// The instances whose stops a plan has to wait for.
-    pub(super) fn outdated_holdings(&mut self, cx: &Context<'_>) -> Vec<Outdated> {
+    pub(crate) fn outdated_holdings(&self, cx: &Context<'_>) -> Vec<Outdated> {
         if self.holdings.all.is_empty() || !self.is_shared() {
             return Vec::new();
         }
-        self.limits(cx);
         let mut model = LazyCell::new(|| cx.read_model());
         let mut outdated = Vec::new();
         for (instance, holding) in self.holdings.all.iter().filter(|it| self.is_held(it.0)) {

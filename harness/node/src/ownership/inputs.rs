@@ -197,6 +197,7 @@ impl Ownership {
         names.extend(self.left_without_result(cx).into_iter().chain(self.targets_since_fencing(cx)));
         let mut context = PlanContext::default();
         (context.required_fencing, context.newcomers) = (names, self.newcomers(cx));
+        self.limits(cx);
         context.outdated = self.outdated_holdings(cx);
         context
     }

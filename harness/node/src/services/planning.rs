@@ -103,8 +103,9 @@ impl Services {
     /// The data that [`Services::wanted`] needs, to compute it elsewhere.
     pub fn snapshot(&self, now: Duration) -> Snapshot {
         let request = self.controller.schedule_request();
-        let newcomers = self.ownership.newcomers(&self.context(now));
-        Snapshot { stored: self.replica.snapshot(), request, newcomers, options: self.context(now).scheduling() }
+        let (cx, mut context) = (self.context(now), policy_core::PlanContext::default());
+        (context.newcomers, context.outdated) = (self.ownership.newcomers(&cx), self.ownership.outdated_holdings(&cx));
+        Snapshot { stored: self.replica.snapshot(), request, context, options: cx.scheduling() }
     }
 
     /// How many actions the scheduler would order now; 0 if the cluster is as configured.
