@@ -48,7 +48,7 @@ pub(crate) struct Strict {
     pub(crate) guests_without_key: BTreeSet<NodeIx>,
     /// Nodes that cannot be unfenced.
     pub(crate) kept_fenced: Vec<NodeIx>,
-    /// Primitives with a failed monitor that has expired.
+    /// Primitives with a failed monitor that has expired, or that new parameters would clear.
     pub(super) expired_monitors: BTreeSet<ResourceIx>,
     /// Failed instances that may be promoted, whatever their role is.
     pub(super) may_be_promoted: BTreeSet<ResourceIx>,
@@ -85,6 +85,14 @@ impl Strict {
     pub(super) fn inherit(&mut self, other: &Strict) {
         self.enabled = other.enabled;
         self.fencing.clone_from(&other.fencing);
+    }
+}
+
+impl Model {
+    /// Whether new parameters clear the failure of a resource. The planner keeps it if no restart can follow.
+    pub(crate) fn may_clear_failure(&mut self, r: ResourceIx) -> bool {
+        self.strict.expired_monitors.insert(r);
+        !self.is_revised(Revision::KeepFailure(r))
     }
 }
 

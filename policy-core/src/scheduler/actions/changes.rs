@@ -150,7 +150,10 @@ fn check_entry_of_active(m: &mut Model, r: ResourceIx, node: NodeIx, entry: Entr
 }
 
 fn check_and_clear(m: &mut Model, r: ResourceIx, node: NodeIx, entry: EntryIx) {
-    if check_entry(m, r, node, entry) && fail_count(m, r, node, true, false, None).0.value() != 0 {
+    if check_entry(m, r, node, entry)
+        && fail_count(m, r, node, true, false, None).0.value() != 0
+        && (!m[r].is(ResourceFlags::FAILED) || m.may_clear_failure(r))
+    {
         clear_failcount(m, r, node, false);
     }
 }

@@ -188,7 +188,7 @@ fn is_expired(m: &mut Model, case: &Case) -> bool {
     if !expired && last_failure && matches!(case.task, Task::Start | Task::Monitor) {
         if digest::needs_host_address(m, r) {
             m.deferred.push(DeferredCheck { resource: r, node, entry, active: false });
-        } else if digest::compare(m, r, node, entry).differs() {
+        } else if digest::compare(m, r, node, entry).differs() && (case.interval_ms == 0 || m.may_clear_failure(r)) {
             reason = Some("resource parameters have changed");
         }
     }
