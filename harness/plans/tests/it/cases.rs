@@ -1,5 +1,6 @@
 //! The files in `tests/cases`, with both planners.
 
+use crate::configurations::entries;
 use crate::run::{Planner, Run};
 use std::path::{Path, PathBuf};
 
@@ -14,9 +15,10 @@ fn run(case: &str, planner: Planner, expected: &str) -> Result<(), String> {
 #[test]
 #[ignore = "slow"]
 fn written_cases_pass_and_fail_with_pacemakers_plans() {
-    let all = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases")).unwrap();
-    let all = all.map(|entry| entry.unwrap().path()).filter(|path| path.extension().is_some_and(|it| it == "case"));
-    let paths = std::env::var_os("METRONOME_CASE").map_or_else(|| all.collect(), |path| vec![PathBuf::from(path)]);
+    let chosen = std::env::var_os("METRONOME_CASE");
+    let chosen = chosen.map_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases"), PathBuf::from);
+    let mut paths = if chosen.is_dir() { entries(&chosen) } else { vec![chosen] };
+    paths.retain(|path| path.extension().is_some_and(|it| it == "case"));
     assert!(!paths.is_empty());
     let mut wrong = Vec::new();
     for path in paths {

@@ -1,5 +1,6 @@
 //! A CIB that changes as that of a cluster does: by the results of actions, and by events.
 
+use crate::run::changes_nothing;
 use crate::services::Services;
 use cib_core::cib::pairs;
 use cib_core::xml::{Document, XmlNode};
@@ -110,6 +111,13 @@ impl Cluster {
         let known = self.cib.child(state, "transient_attributes");
         let owner = known.unwrap_or_else(|| pairs::set(&mut self.cib, state, "transient_attributes", node));
         pairs::put(&mut self.cib, owner, "instance_attributes", &format!("status-{node}"), name, value);
+    }
+
+    /// Whether an operation gets to its node. One on a remote node is lost if the connection is down.
+    pub(crate) fn can_reach(&self, action: &Action) -> bool {
+        let is_sent = action.element.kind == ElementKind::Resource && !changes_nothing(action);
+        let node = action.element.node.as_ref().filter(|_| is_sent).map(|it| it.name.as_str());
+        node.is_none_or(|node| self.members.iter().any(|it| it.0 == node || self.services.probe(&it.0, node) != 7))
     }
 
     /// Records the result of an action, and returns whether it is the expected one.
@@ -278,6 +286,9 @@ impl Cluster {
             }
             ["wait", seconds] => self.clock += seconds.parse::<i64>().unwrap(),
             [kind @ ("meta" | "instance"), id, name, value] => {
+                if kind == "instance" {
+                    self.services.change_parameters(id);
+                }
                 let owner =
                     self.cib.find_id(self.cib.path(root, &["configuration", "resources"]).unwrap(), id).unwrap();
                 pairs::put(&mut self.cib, owner, &format!("{kind}_attributes"), &format!("{id}-{kind}"), name, value);

@@ -1,7 +1,7 @@
 //! The differential oracle: from the same state, our plans do no more harm than Pacemaker's.
 
 use crate::cluster::Cluster;
-use crate::excuses::Excuses;
+use crate::excuses::{Excuses, Harm};
 use crate::run::{MAX_PLANS, Plan, Planner, changes_nothing, describe, is_real};
 use crate::services::Counts;
 use policy_core::scheduler::graph::{Action, CompactGraph, ElementKind, Step};
@@ -17,7 +17,7 @@ pub(crate) struct Outcome {
     pub(crate) blocked: Vec<String>,
     is_at_rest: bool,
     /// What runs at rest. Without rest, what runs throughout the later plans.
-    running: Counts,
+    pub(crate) running: Counts,
     fenced: BTreeSet<String>,
 }
 
@@ -35,6 +35,10 @@ pub(crate) enum Pass {
     NoHarm,
     PacemakerDoesNotRest,
     PacemakerBreaksARule,
+    /// A service only moves, after Pacemaker has loaded the nodes in a way that a rule forbids.
+    LoadDiffers,
+    /// A service goes down for work that Pacemaker leaves undone.
+    PacemakerDoesNotFinish,
     ShutdownIsPostponed,
 }
 
@@ -68,13 +72,15 @@ pub(crate) fn settle(start: &Cluster, planner: &mut dyn FnMut(&Cluster) -> Plan)
             let (model, graph, reasons) = planner(&cluster);
             let (waves, known) = (waves(&graph), actions.len());
             (is_at_rest, blocked) = (waves.iter().flatten().all(|it| changes_nothing(it)), reasons);
-            for wave in waves {
+            for mut wave in waves {
+                wave.sort_by_key(|it| it.element.operation != "stonith");
                 actions.extend(wave.iter().map(|it| describe(it)));
                 // The fencing of a guest is no action. It stands for the end of its VM or container, which is counted.
                 let real = wave.iter().filter(|it| it.element.kind != ElementKind::Pseudo);
                 let fences = real.filter(|it| it.meta("stonith_action").is_some_and(|it| it != "on"));
                 fenced.extend(fences.filter_map(|it| Some(it.element.node.as_ref()?.name.clone())));
-                let unexpected = wave.iter().filter(|it| !cluster.execute(&model, it)).count();
+                let unexpected =
+                    wave.iter().filter(|it| !(cluster.can_reach(it) && cluster.execute(&model, it))).count();
                 if round > MAX_PLANS / 2 {
                     let now = cluster.services.counts();
                     running.iter_mut().for_each(|(key, count)| *count = number(&now, key).min(*count));
@@ -98,24 +104,44 @@ pub(crate) fn settle(start: &Cluster, planner: &mut dyn FnMut(&Cluster) -> Plan)
     Outcome { cluster, actions, blocked, is_at_rest, running, fenced }
 }
 
-fn number(counts: &Counts, key: &(String, Role)) -> usize {
+pub(crate) fn number(counts: &Counts, key: &(String, Role)) -> usize {
     counts.get(key).copied().unwrap_or(0)
 }
 
-/// The ways in which our outcome is worse, each with the resource or node that it concerns.
-fn harms<'a>(ours: &'a Outcome, theirs: &'a Outcome) -> Vec<(&'a str, String)> {
+/// What runs with Pacemaker, without the members that only we have shut down. A shutdown is escalated in the end.
+fn lasting(ours: &Outcome, theirs: &Outcome) -> Counts {
+    let (mut services, mut running) = (theirs.cluster.services.clone(), theirs.running.clone());
+    let mut left = ours.cluster.members();
+    left.retain(|it| !ours.cluster.is_up(it) && !ours.fenced.contains(it));
+    services.end(&|node, _| left.iter().any(|it| it == node));
+    let remaining = services.counts();
+    running.iter_mut().for_each(|(key, count)| *count = number(&remaining, key).min(*count));
+    running
+}
+
+/// The ways in which our outcome is worse, each with the resource or node that it concerns, and as a text.
+fn harms(ours: &Outcome, theirs: &Outcome) -> Vec<(Harm, String, String)> {
     let mut found = Vec::new();
-    for (key @ (name, role), &count) in &theirs.running {
+    for (key @ (name, role), &count) in &lasting(ours, theirs) {
         let own = number(&ours.running, key);
-        found.extend((own < count).then(|| (&**name, format!("outage: {name} is {role} {own} times, not {count}"))));
+        if own < count {
+            found.push((Harm::Outage, name.clone(), format!("outage: {name} is {role} {own} times, not {count}")));
+        }
     }
     // Plans that never rest have no number of stops to compare with.
     for (key @ (name, role), &own) in ours.cluster.services.ended.iter().filter(|_| theirs.is_at_rest) {
         let count = number(&theirs.cluster.services.ended, key);
         let kind = if *role == Role::Promoted { "demotion" } else { "stop" };
-        found.extend((own > count).then(|| (&**name, format!("{kind}: {name} goes down {own} times, not {count}"))));
+        if own > count {
+            found.push((
+                Harm::Interruption,
+                name.clone(),
+                format!("{kind}: {name} goes down {own} times, not {count}"),
+            ));
+        }
     }
-    found.extend(ours.fenced.difference(&theirs.fenced).map(|node| (&**node, format!("fencing: {node} is fenced"))));
+    let fenced = ours.fenced.difference(&theirs.fenced);
+    found.extend(fenced.map(|node| (Harm::Outage, node.clone(), format!("fencing: {node} is fenced"))));
     found
 }
 
@@ -155,11 +181,10 @@ fn judge(start: &Cluster, ours: &Outcome, theirs: &Outcome) -> Result<Pass, Stri
     let (harms, mut pass) =
         (harms(ours, theirs), if theirs.is_at_rest { Pass::NoHarm } else { Pass::PacemakerDoesNotRest });
     if !harms.is_empty() {
-        let excuses = Excuses::find(start, &ours.cluster);
-        if let Some((_, harm)) = harms.into_iter().find(|it| !excuses.cover(it.0)) {
-            return Err(harm);
+        let excuses = Excuses::find(start, ours, theirs);
+        for (harm, name, text) in harms {
+            pass = pass.max(excuses.cover(harm, &name).ok_or(text)?);
         }
-        pass = Pass::PacemakerBreaksARule;
     }
     for node in start.members().iter().filter(|it| ours.cluster.is_up(it) && !theirs.cluster.is_up(it)) {
         let m = start.model();

@@ -7,10 +7,13 @@ use std::collections::BTreeMap;
 /// Numbers of instances, by the name of the service and the role `Started` or `Promoted`.
 pub(crate) type Counts = BTreeMap<(String, Role), usize>;
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 struct Instance {
     service: String,
     is_promoted: bool,
+    is_demoted: bool,
+    /// Whether its parameters have changed since its demotion.
+    is_outdated: bool,
     /// The guests that run in it.
     guests: Vec<String>,
 }
@@ -52,6 +55,15 @@ impl Services {
         self.running.iter().filter(move |it| it.0.0 == node).map(|it| it.1.service.clone())
     }
 
+    pub(crate) fn change_parameters(&mut self, name: &str) {
+        self.running.values_mut().filter(|it| it.service == name).for_each(|it| it.is_outdated |= it.is_demoted);
+    }
+
+    /// The services with a demoted instance that has not got its new parameters.
+    pub(crate) fn outdated(&self) -> impl Iterator<Item = String> {
+        self.running.values().filter(|it| it.is_outdated).map(|it| it.service.clone())
+    }
+
     /// The result of a probe.
     pub(crate) fn probe(&self, node: &str, id: &str) -> i32 {
         self.running.get(&(node.to_owned(), id.to_owned())).map_or(7, |it| if it.is_promoted { 8 } else { 0 })
@@ -76,7 +88,7 @@ impl Services {
                 let launched = m.resource(id).into_iter().flat_map(|r| &m[r].launched);
                 let guests = launched.filter_map(|&r| Some(m.node_name(m[r].remote_node?).to_owned())).collect();
                 let service = m.resource(id).map_or_else(|| base_name(id).to_owned(), |r| service(m, r));
-                self.running.entry(key).or_insert(Instance { service, is_promoted: false, guests });
+                self.running.entry(key).or_insert(Instance { service, guests, ..Instance::default() });
             }
             "stop" => self.end(&|here, it| (here, it) == (node, id)),
             operation @ ("promote" | "demote") => {
@@ -84,7 +96,7 @@ impl Services {
                 if instance.is_promoted && operation == "demote" {
                     count(&mut self.ended, instance, Role::Promoted);
                 }
-                instance.is_promoted = operation == "promote";
+                (instance.is_promoted, instance.is_demoted) = (operation == "promote", operation == "demote");
             }
             "migrate_to" => {
                 let target = (action.meta("migrate_target").unwrap().to_owned(), id.to_owned());

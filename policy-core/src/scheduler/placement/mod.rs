@@ -36,7 +36,7 @@ pub(crate) use primitive::unassign_fully;
 pub(crate) use read_colocation::unpack_colocation;
 pub(crate) use read_location::unpack_location;
 pub(crate) use trace::explained;
-pub(super) use utilization::{amount, fits};
+pub(super) use utilization::amount;
 
 use crate::scheduler::model::{Effort, Kind, Model, NodeIx, PlacementStrategy, ResourceFlags, ResourceIx};
 

@@ -9,10 +9,11 @@ use crate::scheduler::model::{
 use crate::scheduler::planner::{Level, Revision};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Roles of primitives on nodes. They have no numbers of anonymous instances, which change from plan to plan.
-pub(crate) type Placements = BTreeSet<(Symbol, Level, NodeIx)>;
+/// A role of a primitive on a node. It has no number of an anonymous instance, which changes from plan to plan.
+pub(crate) type Placement = (Symbol, Level, NodeIx);
+pub(crate) type Placements = BTreeSet<Placement>;
 
-pub(crate) fn placement(m: &Model, r: ResourceIx, level: Level, node: NodeIx) -> (Symbol, Level, NodeIx) {
+pub(crate) fn placement(m: &Model, r: ResourceIx, level: Level, node: NodeIx) -> Placement {
     (if m[r].is(ResourceFlags::UNIQUE) { m[r].id } else { m[r].xml_id }, level, node)
 }
 
@@ -53,7 +54,8 @@ pub(super) fn prepare(m: &mut Model) {
     let unit = |m: &Model, r: ResourceIx| m[r].parent.filter(|&parent| m[parent].group().is_some()).unwrap_or(r);
     let named = homes.iter().filter(|&&(r, node)| {
         // What has just arrived stays, so that the rest of its group follows it.
-        m[r].departure.is_some_and(|(_, source, _)| m[source].online() && !m[source].is(NodeFlags::MAINTENANCE))
+        let is_up = |source: NodeIx| m[source].online() && !m[source].is(NodeFlags::MAINTENANCE);
+        (unit(m, r) != r && m[r].departure.is_some_and(|(_, source, _)| is_up(source)))
             || m.strict.pins.contains(&placement(m, r, Level::Active, node))
             || m.is_revised(Revision::Reserve(r))
     });

@@ -17,6 +17,15 @@ pub(super) fn is_fixed(m: &Model, r: ResourceIx) -> bool {
     is_held(m, r) || !m[r].is(ResourceFlags::MANAGED)
 }
 
+/// The state of such a resource, and what an administrator can do about it.
+pub(super) fn obstacle(m: &Model, r: ResourceIx) -> [&'static str; 2] {
+    match () {
+        () if is_held(m, r) => ["has failed and is blocked", "Clean up"],
+        () if m[r].is(ResourceFlags::MAINTENANCE) => ["is in maintenance", "End the maintenance of"],
+        () => ["is unmanaged", "Manage"],
+    }
+}
+
 /// Each primitive that has to outlast one of these, directly or not, with that dependent.
 pub(super) fn needed_by(m: &Model, dependents: impl Iterator<Item = ResourceIx>) -> BTreeMap<ResourceIx, ResourceIx> {
     let (mut prerequisites, mut needed) = (BTreeMap::<ResourceIx, Vec<ResourceIx>>::new(), BTreeMap::new());

@@ -1,8 +1,10 @@
 //! Why a plan fences a node, and why it does not let one shut down, as texts for the log.
 
 use super::TransitionPlan;
-use crate::scheduler::actions::launcher;
-use crate::scheduler::model::{Action, ActionFlags, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Task, sym};
+use super::blocked::{is_fixed, needed_by, obstacle};
+use super::presence::{action_of, fences, primitives};
+use crate::scheduler::actions::{first, launcher};
+use crate::scheduler::model::{ActionIx, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Task};
 use std::collections::BTreeSet;
 
 impl TransitionPlan {
@@ -10,18 +12,10 @@ impl TransitionPlan {
     #[doc(hidden)]
     pub fn fencing_causes(&self) -> Vec<(String, String)> {
         let m = &self.model;
-        let is_unfencing =
-            |it: &Action| m.symbols.find("stonith_action").and_then(|key| it.meta.get(key)) == Some(sym::ON);
-        let planned: BTreeSet<&str> = (self.graph.steps.iter().map(|step| &step.action.element))
-            .filter(|element| element.operation == "stonith")
-            .filter_map(|element| Some(element.node.as_ref()?.name.as_str()))
-            .collect();
-        let fencings = m.actions.iter().filter(|it| it.task == Task::Stonith && it.flags.has(ActionFlags::IN_GRAPH));
-        let described = fencings.filter(|it| !is_unfencing(it)).filter_map(|it| {
-            let name = m.node_name(it.node?);
-            planned.contains(name).then_some((name.to_owned(), cause(m, it.node?, it.reason.as_deref())))
-        });
-        described.collect()
+        let fencings = BTreeSet::from_iter(self.graph.steps.iter().filter(|it| fences(it)).map(action_of));
+        let explain =
+            |a: ActionIx| m[a].node.map(|it| (m.node_name(it).to_owned(), cause(m, it, m[a].reason.as_deref())));
+        fencings.into_iter().filter_map(explain).collect()
     }
 
     /// For each node that wants to shut down and cannot, the resources that hold it up [OR-8.2].
@@ -34,6 +28,7 @@ impl TransitionPlan {
 }
 
 fn cause(m: &Model, node: NodeIx, reason: Option<&str>) -> String {
+    let has_failed = |r| m.failed.iter().any(|it| it.resource == r);
     if let Some(guest) = launcher(m, node) {
         let lost_host = m[guest].active.iter().find(|&&host| m[host].unclean());
         let cause = match (m.decisions.guest_fencings.get(&node), lost_host) {
@@ -42,7 +37,7 @@ fn cause(m: &Model, node: NodeIx, reason: Option<&str>) -> String {
                 format!("its connection is down, and {reason}")
             }
             (Some(reason), None) => with_operation(m, node, reason),
-            (None, None) if m[node].connection.is_some_and(|it| has_failed(m, it)) && !has_failed(m, guest) => {
+            (None, None) if m[node].connection.is_some_and(has_failed) && !has_failed(guest) => {
                 "its connection has failed".to_owned()
             }
             (None, None) => format!("{} has failed", m.id(guest)),
@@ -56,10 +51,6 @@ fn cause(m: &Model, node: NodeIx, reason: Option<&str>) -> String {
     }
 }
 
-fn has_failed(m: &Model, r: ResourceIx) -> bool {
-    m.failed.iter().any(|it| it.resource == r)
-}
-
 /// Adds the operation to the reason that a failure with `on-fail=fence` gives, as that of a stop has by default.
 fn with_operation(m: &Model, node: NodeIx, reason: &str) -> String {
     let resource = reason.strip_suffix(" failed there");
@@ -70,40 +61,21 @@ fn with_operation(m: &Model, node: NodeIx, reason: &str) -> String {
     }
 }
 
-/// The primitive that an action cannot stop or demote.
-fn stuck(m: &Model, action: &Action) -> Option<ResourceIx> {
-    let is_stuck = matches!(action.task, Task::Stop | Task::Demote) && !action.runnable();
-    action.resource.filter(|&r| is_stuck && m[r].is_primitive())
-}
-
 fn blocked_shutdown(m: &Model, node: NodeIx) -> Option<String> {
     // The same stops as the shutdown waits for [AC-15.1].
-    let is_awaited = |r: ResourceIx| {
-        !m[r].is(ResourceFlags::MAINTENANCE)
-            && !m[node].is(NodeFlags::MAINTENANCE)
+    let is_awaited = |&r: &ResourceIx| {
+        let stop = first(m, r, Task::Stop, Some(node)).filter(|_| !m[r].is(ResourceFlags::MAINTENANCE));
+        stop.is_some_and(|a| m[a].required() && !m[a].runnable())
             && m[r].flags.any(ResourceFlags::MANAGED | ResourceFlags::BLOCKED)
     };
-    let here = m.actions.iter().filter(|it| it.node == Some(node) && it.task == Task::Stop && it.required());
-    let mut open: Vec<&Action> = here.filter(|it| stuck(m, it).is_some_and(is_awaited)).collect();
-    let waiting: BTreeSet<&str> = open.iter().filter_map(|it| Some(m.id(it.resource?))).collect();
-    let (mut seen, mut holders) = (BTreeSet::new(), BTreeSet::new());
-    while let Some(action) = open.pop() {
-        holders.extend(stuck(m, action).and_then(|r| obstacle(m, r)));
-        let inputs = action.before.iter().filter(|it| !it.kinds.is_empty() && !m[it.first].runnable());
-        open.extend(inputs.filter(|it| seen.insert(it.first)).map(|it| &m[it.first]));
-    }
-    let (name, waiting) = (m.node_name(node), Vec::from_iter(waiting).join(", "));
+    let waiting = Vec::from_iter(m[node].active.iter().copied().filter(is_awaited));
+    (!waiting.is_empty() && !m[node].is(NodeFlags::MAINTENANCE)).then_some(())?;
+    // The dependents on this node come last, so that they are named if others need the same.
+    let fixed = primitives(m).filter(|&r| !m[r].active.is_empty()).chain(m[node].active.iter().copied());
+    let needed = needed_by(m, fixed.filter(|&r| is_fixed(m, r)));
+    let holders = waiting.iter().filter_map(|r| if is_fixed(m, *r) { Some(r) } else { needed.get(r) });
+    let holders = BTreeSet::from_iter(holders.map(|&r| format!("{} {}", m.id(r), obstacle(m, r)[0])));
     let why = if holders.is_empty() { "see `metronome why`".to_owned() } else { Vec::from_iter(holders).join("; ") };
-    (!waiting.is_empty()).then(|| format!("{name} cannot shut down, because {waiting} cannot stop: {why}"))
-}
-
-/// Why the cluster may not touch a resource.
-fn obstacle(m: &Model, r: ResourceIx) -> Option<String> {
-    let state = match () {
-        () if m[r].is(ResourceFlags::BLOCKED | ResourceFlags::FAILED) => "has failed, and is blocked until a cleanup",
-        () if !m[r].is(ResourceFlags::MANAGED) => "is unmanaged",
-        () if m[r].is(ResourceFlags::BLOCKED) => "is blocked",
-        () => return None,
-    };
-    Some(format!("{} {state}", m.id(r)))
+    let waiting = Vec::from_iter(waiting.iter().map(|&r| m.id(r))).join(", ");
+    Some(format!("{} cannot shut down, because {waiting} cannot stop: {why}", m.node_name(node)))
 }

@@ -2,43 +2,44 @@
 //! ordering then keeps it from getting there.
 
 use super::dependencies::is_promotable;
-use super::presence::{Level, Presence, host, instances, members, presences};
+use super::presence::{Level, Presence, action_of, host, instances, members, planned, presences};
 use super::revisions::{Revision, Revisions};
-use crate::scheduler::actions::first;
-use crate::scheduler::model::{Colocation, Kind, Model, NodeIx, QuorumPolicy, ResourceFlags, ResourceIx, Role, Task};
+use crate::scheduler::graph::CompactGraph;
+use crate::scheduler::model::{Colocation, Model, NodeIx, ResourceFlags, ResourceIx, Role, Task};
 use crate::scheduler::placement::pins::placement;
 use crate::scheduler::placement::queries::attribute_for;
 use std::collections::BTreeSet;
 
-/// Bans each dependent that would end up on a wrong node from all such nodes.
-pub(super) fn bans(m: &Model) -> Revisions {
-    let mut bans = Revisions::new();
-    // Without quorum nothing can follow its primary, and the policy decides what stops.
-    if m.quorate || m.options.no_quorum_policy == QuorumPolicy::Ignore {
-        // In an ordered group, a member stops with the one before it anyway.
-        let is_unordered = |r: ResourceIx| m[r].parent.and_then(|it| m[it].group()).is_some_and(|it| !it.ordered);
-        let are_separate = |it: &Colocation| m.top_with_bundle(it.dependent) != m.top_with_bundle(it.primary);
-        let counts = |it: &&Colocation| if it.explicit { are_separate(it) } else { is_unordered(it.dependent) };
-        for colocation in m.colocations.iter().filter(|it| it.score.is_mandatory()).filter(counts) {
-            bans.extend(bans_of(m, colocation).into_iter().chain(idle_primary(m, colocation)).flatten());
-        }
-    }
-    bans
+/// The mandatory colocations. Without quorum nothing can follow its primary, and the policy decides what stops.
+fn mandatory(m: &Model) -> impl Iterator<Item = &Colocation> {
+    // In an ordered group, a member stops with the one before it anyway.
+    let is_unordered = |r: ResourceIx| m[r].parent.and_then(|it| m[it].group()).is_some_and(|it| !it.ordered);
+    let are_separate = |it: &Colocation| m.top_with_bundle(it.dependent) != m.top_with_bundle(it.primary);
+    let counts = move |it: &&Colocation| if it.explicit { are_separate(it) } else { is_unordered(it.dependent) };
+    m.colocations.iter().filter(|it| it.score.is_mandatory() && m.has_or_ignores_quorum()).filter(counts)
 }
 
-/// Bans a primary that an ordering keeps from starting, if a healthy dependent would stop to make room for it.
-fn idle_primary(m: &Model, colocation: &Colocation) -> Option<Revisions> {
-    let Colocation { dependent, primary, score, .. } = *colocation;
-    (score.is_negative() && m[primary].parent.is_none() && m[primary].kind() < Kind::Clone).then_some(())?;
-    let leader = *members(m, &primary).first()?;
-    let start = first(m, leader, Task::Start, None).filter(|&a| !m[a].runnable())?;
-    let node =
-        m[leader].assigned_node().filter(|_| !presences(m, leader, Level::Active).iter().any(Presence::after))?;
-    let is_evicted = |r: &ResourceIx| m[*r].assigned.is_none() && m.strict.may_stay.binary_search(r).is_ok();
-    m.leaves(dependent).iter().any(|r| is_evicted(r) && m[*r].active.contains(&node)).then_some(())?;
-    let cause = m[start].reason.as_deref().unwrap_or("a prerequisite is missing");
-    let reason = format!("it cannot start ({cause}), so it takes no node from {}", m.id(dependent));
-    Some(m.nodes_in_order().map(|node| (Revision::Ban(primary, Level::Active, node), reason.clone())).collect())
+/// Bans each dependent that would end up on a wrong node from all such nodes. A primary that starts or stops may get its
+/// role with the next plan, as a replica does. Until then a dependent stays, or starts beside the replica.
+pub(super) fn bans(m: &Model) -> Revisions {
+    let of = |it: &Colocation| {
+        let may_wait = it.explicit && it.score.is_infinite() && !m.strict.without_ticket.contains(&it.dependent);
+        let real = |r, task| planned(m, r, task, None).is_some_and(|a| !m[a].pseudo());
+        let does = |task| may_wait && m.leaves(it.primary).into_iter().any(|r| real(r, task));
+        let stays = |r| Level::ALL.iter().flat_map(|&level| presences(m, r, level)).all(|it| it.begin.is_none());
+        let waits = (does(Task::Start) || does(Task::Stop)) && m.leaves(it.dependent).into_iter().all(stays);
+        let primary_role = it.primary_role.filter(|_| !(m[it.primary].bundle().is_some() && does(Task::Start)));
+        bans_of(m, &Colocation { primary_role, ..*it }).filter(|_| !waits)
+    };
+    mandatory(m).filter_map(of).flatten().collect()
+}
+
+/// Whether a final graph changes the primary of a colocation that is left to the next plan.
+pub(super) fn are_left_open(m: &Model, graph: &CompactGraph) -> bool {
+    let changes = graph.steps.iter().map(|it| &m[action_of(it)]).filter(|it| !it.pseudo());
+    let changes = changes.filter(|it| matches!(it.task, Task::Start | Task::Stop));
+    let changing = BTreeSet::from_iter(changes.filter_map(|it| Some(m.top_with_bundle(it.resource?))));
+    mandatory(m).any(|it| changing.contains(&m.top_with_bundle(it.primary)) && bans_of(m, it).is_some())
 }
 
 /// The role that one side of a colocation refers to, unless placement alone has to deal with that side.

@@ -2,14 +2,12 @@
 
 use super::blocked::{is_fixed, is_held};
 use super::guests::probed;
-use super::presence::{action_of, action_with_id, is_planned, planned, primitives};
+use super::presence::{action_of, action_with_id, is_planned, is_probe, planned, primitives};
 use super::safeguards::Safeguards;
 use super::urgency::{must_end, must_end_despite};
 use crate::scheduler::graph::sequence::Sequence;
 use crate::scheduler::graph::{CompactGraph, ElementKind};
-use crate::scheduler::model::{
-    ActionIx, ActionKey, Kind, Kinds, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Task,
-};
+use crate::scheduler::model::{ActionIx, Kind, Kinds, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Task};
 use crate::scheduler::ordering::subject;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -111,10 +109,9 @@ pub(super) fn bypass_probes_of_fenced_hosts(m: &Model, graph: &mut CompactGraph)
         let connection = m[host].connection.filter(|&it| m[it].active.is_empty());
         let mut open = Vec::from_iter(connection.and_then(|it| planned(m, it, Task::Start, None)));
         let mut unseen: BTreeMap<_, _> = graph.steps.iter_mut().map(|step| (action_of(step), step)).collect();
-        let is_probe = |a: ActionIx| m[a].key == ActionKey::of(Task::Monitor) && m[a].node == Some(host);
         while let Some(a) = open.pop() {
             let Some(step) = unseen.remove(&a).filter(|_| m[a].resource.is_some()) else { continue };
-            step.inputs.retain(|&id| !is_probe(action_with_id(id)));
+            step.inputs.retain(|&id| !is_probe(m, action_with_id(id)) || m[action_with_id(id)].node != Some(host));
             open.extend(step.inputs.iter().map(|&id| action_with_id(id)));
         }
     }

@@ -173,11 +173,8 @@ impl Dependency {
 impl Safeguards {
     /// `changing` are the top-level resources that have an action other than a monitor.
     pub(super) fn keep_dependencies(&mut self, m: &Model, changing: &BTreeSet<ResourceIx>) {
-        let changes = |it: &&Dependency| {
-            [it.first.0, it.then.0]
-                .iter()
-                .any(|&r| changing.contains(&m.top_with_bundle(r)) || m.strict.without_ticket.contains(&r))
-        };
+        let has_changed = |r| changing.contains(&m.top_with_bundle(r)) || m.strict.without_ticket.contains(&r);
+        let changes = |it: &&Dependency| has_changed(it.first.0) || has_changed(it.then.0);
         for dependency in m.strict.dependencies.iter().filter(|it| changes(it) || it.may_demote(m)) {
             let (supports, nothing, is_local) = (dependency.supports(m), Support::default(), dependency.is_local);
             let (then, level) = dependency.then;
@@ -197,16 +194,11 @@ impl Safeguards {
 
     /// After an interrupted migration, the members of an anonymous group on one node can count for different instances.
     fn order_members_by_node(&mut self, m: &Model, clone: ResourceIx) {
-        let is_anonymous_group =
-            |&&r: &&ResourceIx| !m[r].is(ResourceFlags::UNIQUE) && m[r].group().is_some_and(|it| it.ordered);
-        let mut stops = BTreeSet::new();
-        for (rank, &member) in
-            m[clone].children.iter().filter(is_anonymous_group).flat_map(|&r| m[r].children.iter().enumerate())
-        {
-            let real =
-                m[member].actions.iter().filter(|&&a| m[a].task == Task::Stop && is_planned(m, a) && !m[a].pseudo());
-            stops.extend(real.map(|&a| (m[a].node, rank, a)));
-        }
+        let is_ordered = |&&r: &&ResourceIx| m.is_anonymous(r) && m[r].group().is_some_and(|it| it.ordered);
+        let members = m[clone].children.iter().filter(is_ordered).flat_map(|&r| m[r].children.iter().enumerate());
+        let actions = members.flat_map(|(rank, &r)| m[r].actions.iter().map(move |&a| (m[a].node, rank, a)));
+        let is_stop = |a: ActionIx| m[a].task == Task::Stop && is_planned(m, a) && !m[a].pseudo();
+        let stops = BTreeSet::from_iter(actions.filter(|it| is_stop(it.2)));
         for (earlier, later) in stops.iter().zip(stops.iter().skip(1)).filter(|(a, b)| a.0 == b.0) {
             self.order(later.2, earlier.2);
         }

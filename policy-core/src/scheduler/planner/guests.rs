@@ -7,12 +7,6 @@ use crate::scheduler::graph::Step;
 use crate::scheduler::model::{Document, Model, NodeIx, ResourceIx, Task};
 use std::collections::BTreeSet;
 
-/// Guests that are offline although their launcher is active.
-fn disconnected_guests(m: &Model) -> impl Iterator<Item = NodeIx> {
-    let runs = |node| launcher(m, node).is_some_and(|launcher| !m[launcher].active.is_empty());
-    m.nodes_in_order().filter(move |&node| m[node].is_guest() && !m[node].online() && runs(node))
-}
-
 /// The document from which to plan instead of `prepared`, if running guests only lack their connection; `read` is the
 /// model of `prepared` before any decision.
 ///
@@ -21,7 +15,9 @@ fn disconnected_guests(m: &Model) -> impl Iterator<Item = NodeIx> {
 #[must_use]
 pub(super) fn reconnect_guests(prepared: &Document, read: &Model, options: &Options) -> Option<Document> {
     let is_closed = |c: ResourceIx| read[c].active.is_empty() && read.failed.iter().all(|failed| failed.resource != c);
-    let in_use = disconnected_guests(read).filter(|&node| !read[node].active.is_empty() && !has_failures(read, node));
+    let runs = |node| launcher(read, node).is_some_and(|launcher| !read[launcher].active.is_empty());
+    let disconnected = read.nodes_in_order().filter(|&it| read[it].is_guest() && !read[it].online() && runs(it));
+    let in_use = disconnected.filter(|&node| !read[node].active.is_empty() && !has_failures(read, node));
     let mut guests: Vec<NodeIx> = in_use.filter(|&node| read[node].connection.is_some_and(is_closed)).collect();
     while !guests.is_empty() {
         let cib = without_histories(prepared, guests.iter().map(|&guest| read.node_name(guest)).collect())?;

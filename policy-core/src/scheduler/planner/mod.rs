@@ -5,7 +5,6 @@
 //! scheduler runs again. Then `settling` looks at the plans that would follow, `postponement` lets changes wait for
 //! unmanaged dependents, and `withhold` leaves out what depends on unfinished actions.
 
-mod balancing;
 mod blocked;
 mod causes;
 mod colocations;
@@ -24,6 +23,7 @@ mod probes;
 mod quorum;
 mod renames;
 pub(crate) mod reprobes;
+mod reservations;
 mod revisions;
 mod safeguards;
 mod settling;
@@ -43,11 +43,12 @@ pub(crate) use withhold::pending_actions;
 
 use super::actions::{ends_migration, finish_migrations};
 use super::graph::{Action, CompactGraph};
-use super::model::{ActionKey, Document, Model, ResourceIx, Role};
+use super::model::{ActionKey, Document, Model, Role};
 use super::placement::{pins::Placements, switchovers};
 use super::prepare::exclude_newcomers;
 use super::{Error, Options};
 use guests::reconnect_guests;
+use presence::fences;
 use safeguards::Safeguards;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -114,19 +115,13 @@ pub struct TransitionPlan {
 /// # Errors
 /// [`Error`] if the document is not a CIB at all. Invalid parts of one are reported in [`Model::messages`] and skipped.
 pub fn plan_transition(prepared: &Document, context: &PlanContext, options: &Options) -> Result<TransitionPlan, Error> {
-    let (planner, no_pins) = (Planner { context, options }, Placements::new());
-    let mut cib = Cow::Borrowed(prepared);
+    let (planner, no_pins, mut cib) = (Planner { context, options }, Placements::new(), Cow::Borrowed(prepared));
     if !context.newcomers.is_empty() {
         exclude_newcomers(cib.to_mut(), &context.newcomers, options);
     }
     let read = planner.read(&cib, &no_pins, Revisions::new())?;
-    let draft = match reconnect_guests(&cib, &read, options) {
-        Some(other) => {
-            cib = Cow::Owned(other);
-            planner.draft(&cib, &no_pins, None)?
-        }
-        None => planner.draft(&cib, &no_pins, Some(read))?,
-    };
+    let (cib, read) = reconnect_guests(&cib, &read, options).map_or((cib, Some(read)), |it| (Cow::Owned(it), None));
+    let draft = planner.draft(&cib, &no_pins, read)?;
     Ok(planner.settle(&cib, draft)?.finish(&context.unfinished))
 }
 
@@ -155,13 +150,14 @@ impl Planner<'_> {
         })
     }
 
-    /// A plan that restarts nothing merely to balance the load. `read` saves reading the document for the first run.
+    /// A plan with the reservations that make it better. `read` saves reading the document for the first run.
     fn draft(&self, cib: &Document, pins: &Placements, read: Option<Model>) -> Result<Draft, Error> {
         let model = read.map_or_else(|| self.read(cib, pins, Revisions::new()), Ok)?;
         let draft = self.revise(cib, pins, model)?;
-        let Some(reservations) = balancing::reservations(&draft.model) else { return Ok(draft) };
-        let other = self.revise(cib, pins, self.read(cib, pins, reservations)?)?;
-        Ok(if balancing::is_better(&other.model, &draft.model) { other } else { draft })
+        reservations::candidates(&draft.model).try_fold(draft, |draft, candidate| {
+            let other = self.revise(cib, pins, self.read(cib, pins, candidate)?)?;
+            Ok(if reservations::is_better(&other.model, &draft.model) { other } else { draft })
+        })
     }
 
     /// Runs the scheduler until no rule asks for a revision.
@@ -187,10 +183,6 @@ impl Planner<'_> {
     }
 }
 
-fn will_be_promoted(m: &Model, r: ResourceIx) -> bool {
-    m.leaves(r).into_iter().any(|leaf| m[leaf].next_role == Role::Promoted)
-}
-
 impl Draft {
     fn finish(self, unfinished: &[Action]) -> TransitionPlan {
         let Draft { mut model, mut graph, mut safeguards } = self;
@@ -207,20 +199,24 @@ impl Draft {
         }
         safeguards.apply(&mut graph);
         graph.steps.retain(|step| !ids.contains(&step.action.element.id));
-        graph.needs_next_plan = !finishing.is_empty() || ends_migration(&model, &graph);
+        // A fencing may end what has blocked an action.
+        let unblocks = !safeguards.blocked.is_empty() && graph.steps.iter().any(fences);
+        graph.needs_next_plan = unblocks || !finishing.is_empty() || ends_migration(&model, &graph);
+        graph.needs_next_plan |= colocations::are_left_open(&model, &graph);
         graph.steps.append(&mut finishing);
         switchovers::pass_on(&model, unfinished, &mut graph);
         graph.header.recheck_by = model.next_expiry();
         let Safeguards { blocked, reasons, postponed, pending, cycles, .. } = safeguards;
-        let mut reasons =
-            Vec::from_iter(reasons.into_iter().map(|it| it.1).chain(BTreeSet::from_iter(postponed.values().cloned())));
+        let mut reasons = Vec::from_iter(reasons.into_iter().map(|it| it.1));
+        reasons.extend(BTreeSet::from_iter(postponed.values().cloned()));
         let waiting = handovers::waiting(&model, &blocked).into_iter().chain(postponed).collect();
         blocked.iter().for_each(|(&a, reason)| revisions::block(&mut model, a, reason));
+        let will_be_promoted = |r| model.leaves(r).into_iter().any(|leaf| model[leaf].next_role == Role::Promoted);
         for (&revision, reason) in &model.strict.revisions {
             let name = match revision {
                 Revision::Hold(r, level) => ActionKey::of(level.tasks()[0]).text(model.id(r), &model.symbols),
                 Revision::SkipRestart(r, _) if model[r].is_primitive() => format!("the restart of {}", model.id(r)),
-                Revision::Ban(r, Level::Promoted, node) if !will_be_promoted(&model, r) => {
+                Revision::Ban(r, Level::Promoted, node) if !will_be_promoted(r) => {
                     format!("the promotion of {} on {}", model.id(r), model.node_name(node))
                 }
                 _ => continue,

@@ -3,20 +3,19 @@
 //! Connected resources either all stay as they are, or get the plan that they would get without this rule. It runs once,
 //! on the final plan, and adds nothing but monitors.
 
-use super::blocked::{is_fixed, is_held, needed_by};
-use super::guests::probed;
-use super::presence::{Level, action_of, action_with_id, host, is_planned, is_reachable, presences, primitives};
-use super::probes::capacity_freed;
+use super::blocked::{is_fixed, is_held, needed_by, obstacle};
+use super::presence::{
+    Level, action_of, action_with_id, fences, host, is_planned, is_reachable, presences, primitives,
+};
+use super::probes::{capacity_freed, connected};
 use super::safeguards::Safeguards;
 use super::surplus::whole;
-use super::withhold::relations;
 use crate::scheduler::actions::launcher;
 use crate::scheduler::graph::sequence::Sequence;
 use crate::scheduler::graph::{self, CompactGraph, Step};
 use crate::scheduler::model::{
-    ActionFlags, ActionIx, CloneState, Model, NodeFlags, NodeIx, QuorumPolicy, ResourceFlags, ResourceIx, Task,
+    ActionFlags, ActionIx, CloneState, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Task,
 };
-use petgraph::unionfind::UnionFind;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How many resources a message names.
@@ -31,8 +30,7 @@ struct Component<'g> {
 
 /// Whether a step concerns a whole node, and so belongs to no component. An unfencing does: it restarts resources.
 fn is_shared(m: &Model, step: &Step) -> bool {
-    let fences = step.action.meta("stonith_action").is_some_and(|it| it != "on");
-    fences || m[action_of(step)].task == Task::DoShutdown || frees_capacity(m, action_of(step))
+    fences(step) || m[action_of(step)].task == Task::DoShutdown || frees_capacity(m, action_of(step))
 }
 
 fn frees_capacity(m: &Model, a: ActionIx) -> bool {
@@ -44,11 +42,7 @@ fn components<'g>(m: &Model, graph: &'g CompactGraph) -> impl Iterator<Item = Co
     let of_action = |a: ActionIx| m[a].resource.map_or(m.resources.len() + a.index(), of);
     let steps = || graph.steps.iter().filter(|step| !is_shared(m, step));
     let parts = BTreeSet::from_iter(steps().map(action_of).filter(|&a| is_planned(m, a)));
-    let mut sets = UnionFind::<usize>::new(m.resources.len() + m.actions.len());
-    let related = relations(m).into_iter().flat_map(|(a, all)| all.into_iter().map(move |b| (a, b)));
-    let nodes = |r: ResourceIx| m[r].active.iter().copied().chain(m[r].assigned_node());
-    let hosted = primitives(m).flat_map(|r| nodes(r).filter_map(move |node| Some((r, m[node].connection?))));
-    related.chain(hosted).for_each(|(a, b)| _ = sets.union(of(a), of(b)));
+    let mut sets = connected(m, m.actions.len());
     for step in steps().filter(|step| parts.contains(&action_of(step))) {
         let inputs = step.inputs.iter().map(|&id| action_with_id(id)).filter(|it| parts.contains(it));
         inputs.for_each(|input| _ = sets.union(of_action(input), of_action(action_of(step))));
@@ -68,14 +62,16 @@ impl Component<'_> {
     /// Whether safety, a recovery or a shutdown calls for its plan.
     fn is_urgent(&self, m: &Model) -> bool {
         let (fixed, managed): (Vec<ResourceIx>, Vec<_>) = self.primitives.iter().partition(|&&r| is_fixed(m, r));
-        let staying = BTreeSet::from_iter(fixed.iter().flat_map(|&r| &m[r].active).map(|&it| host(m, it, false)));
+        // The container of a replica that has failed stops all the same.
+        let place = |r, node| if is_held(m, r) { node } else { host(m, node, false) };
+        let staying = BTreeSet::from_iter(fixed.iter().flat_map(|&r| m[r].active.iter().map(move |&it| place(r, it))));
         let is_leaving = |node: NodeIx| m[node].is(NodeFlags::SHUTDOWN) && !staying.contains(&node);
         let is_left = |&node: &NodeIx| !is_reachable(m, node) || is_leaving(host(m, node, false));
         let needs_recovery = |&r: &ResourceIx| {
             let is_misplaced = m[r].partial_target.is_some() || !m[r].dangling.is_empty() || m[r].active.len() > 1;
             is_misplaced || m[r].active.iter().any(|node| m[r].is(ResourceFlags::FAILED) || is_left(node))
         };
-        (!m.quorate && m.options.no_quorum_policy != QuorumPolicy::Ignore)
+        !m.has_or_ignores_quorum()
             || self.primitives.iter().any(|&r| m.strict.without_ticket.contains(&r) && !m[r].active.is_empty())
             || managed.iter().any(needs_recovery)
     }
@@ -117,17 +113,6 @@ impl Component<'_> {
     }
 }
 
-/// What stands in the way, and what an administrator can do about it.
-fn explain(m: &Model, [first, dependent]: [ResourceIx; 2]) -> (String, String) {
-    let (name, node) = (m.text(m[dependent].xml_id), m.current_node(dependent).map_or("", |it| m.node_name(it)));
-    let (state, remedy) = match () {
-        () if is_held(m, dependent) => ("has failed and is blocked", "Clean up"),
-        () if m[dependent].is(ResourceFlags::MAINTENANCE) => ("is in maintenance", "End the maintenance of"),
-        () => ("is unmanaged", "Manage"),
-    };
-    (format!("{name} {state} on {node}, and needs {}", m.text(m[first].xml_id)), format!("{remedy} {name}"))
-}
-
 impl Safeguards {
     pub(super) fn postpone(&mut self, m: &mut Model, graph: &mut CompactGraph) {
         let kept = self.drop_changes(m, graph);
@@ -145,14 +130,13 @@ impl Safeguards {
         }
         let (needed, mut dropped) = (needed_by(m, primitives(m).filter(|&r| stays(m, r))), BTreeMap::new());
         for component in components(m, graph).filter(|it| it.primitives.iter().any(|&r| is_fixed(m, r))) {
-            let is_urgent = component.is_urgent(m);
-            if !is_urgent {
-                self.end_after_probes(m, &component);
-            }
-            let Some(conflict @ [first, _]) = component.conflict(m, self, &needed) else { continue };
-            let (cause, remedy) = explain(m, conflict);
-            let (name, reason) = (|r| m.text(m.history_name(r)).to_owned(), format!("{cause}. {remedy}"));
-            if is_urgent || component.needs_plan(m) {
+            let Some([first, dependent]) = component.conflict(m, self, &needed) else { continue };
+            let ([state, remedy], [first_id, id]) =
+                (obstacle(m, dependent), [first, dependent].map(|r| m.text(m[r].xml_id)));
+            let node = m.current_node(dependent).map_or("", |it| m.node_name(it));
+            let cause = format!("{id} {state} on {node}, and needs {first_id}");
+            let (name, reason) = (|r| m.text(m.history_name(r)).to_owned(), format!("{cause}. {remedy} {id}"));
+            if component.is_urgent(m) || component.needs_plan(m) {
                 if Level::ALL.iter().flat_map(|&it| presences(m, first, it)).any(|it| it.end.is_some()) {
                     self.reasons.push((None, format!("{cause}, which ends all the same: it cannot wait")));
                 } else {
@@ -176,7 +160,6 @@ impl Safeguards {
             dropped.extend(changes.into_iter().map(|a| (a, reason.clone())));
             kept.extend(component.primitives.iter().filter(|&&r| !is_fixed(m, r)));
         }
-        self.add_inputs(graph);
         for at in Sequence::of(&*graph).order {
             let (a, step) = (action_of(&graph.steps[at]), &mut graph.steps[at]);
             // A node does not wait for another one whose shutdown is postponed. What needs the capacity of a postponed
@@ -204,18 +187,6 @@ impl Safeguards {
             let member = m[a].node.and_then(|node| m.current_node(m[node].connection?));
             action.element.router = member.map(|it| m.node_name(it).to_owned());
             graph.steps.push(Step::new(0, action, Vec::new()));
-        }
-    }
-
-    /// After a refresh, only the probes show whether there is a conflict, and whether a start would be a gain.
-    fn end_after_probes(&mut self, m: &Model, component: &Component<'_>) {
-        let steps = component.steps.iter().filter(|step| step.inputs.is_empty() && probed(step).is_some());
-        let is_absent = |&a: &ActionIx| is_planned(m, a) && m[a].resource.is_some_and(|r| m[r].active.is_empty());
-        let probes = Vec::from_iter(steps.map(|it| action_of(it)).filter(is_absent));
-        for a in component.steps.iter().map(|it| action_of(it)) {
-            if matches!(m[a].task, Task::Stop | Task::Demote | Task::MigrateTo) && !m[a].pseudo() {
-                probes.iter().for_each(|&probe| self.order(probe, a));
-            }
         }
     }
 }

@@ -59,8 +59,16 @@ pub(super) fn action_with_id(id: u32) -> ActionIx {
     ActionIx::new(id as usize - 1)
 }
 
+pub(super) fn fences(step: &Step) -> bool {
+    step.action.meta("stonith_action").is_some_and(|it| it != "on")
+}
+
 pub(super) fn is_planned(m: &Model, a: ActionIx) -> bool {
     m[a].flags.has(ActionFlags::IN_GRAPH)
+}
+
+pub(super) fn is_probe(m: &Model, a: ActionIx) -> bool {
+    m[a].key == ActionKey::of(Task::Monitor)
 }
 
 /// The action in the graph with this task, on this node or on any.
@@ -121,6 +129,12 @@ pub(super) fn host(m: &Model, node: NodeIx, after: bool) -> NodeIx {
     let Some(container) = launcher(m, node).filter(|_| m[node].kind == NodeKind::Bundle) else { return node };
     let places = presences(m, container, Level::Active);
     places.iter().find(|it| if after { it.after() } else { it.before }).map_or(node, |it| it.node)
+}
+
+/// Each primitive that is or will be on a remote host or guest, with the connection to that.
+pub(super) fn hosted(m: &Model) -> impl Iterator<Item = (ResourceIx, ResourceIx)> {
+    let nodes = |r: ResourceIx| m[r].active.iter().copied().chain(m[r].assigned_node());
+    primitives(m).flat_map(move |r| nodes(r).filter_map(move |node| Some((r, m[node].connection?))))
 }
 
 /// Whether what is active on a node can be relied on, and be told to stop.

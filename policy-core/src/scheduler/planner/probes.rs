@@ -1,17 +1,20 @@
 //! Actions that wait for probes, because an unexpected result aborts the transition.
 
 use super::guests::probed;
-use super::presence::{action_of, action_with_id, planned, primitives};
+use super::presence::{action_of, action_with_id, hosted, planned, primitives};
 use super::reprobes::REPROBE;
 use super::safeguards::Safeguards;
 use super::surplus::whole;
 use super::urgency::must_end;
-use super::withhold::uses_capacity;
+use super::withhold::{relations, uses_capacity};
 use crate::scheduler::actions::{is_discoverable, load_stopped_key};
 use crate::scheduler::graph::{CompactGraph, Step};
-use crate::scheduler::model::{ActionIx, Kind, Model, NodeFlags, NodeIx, NodeKind, ResourceFlags, ResourceIx, Task};
+use crate::scheduler::model::{ActionIx, Model, NodeFlags, NodeIx, NodeKind, ResourceFlags, ResourceIx, Task};
+use petgraph::graphmap::DiGraphMap;
 use petgraph::unionfind::UnionFind;
-use std::collections::{BTreeMap, BTreeSet};
+use petgraph::visit::{Dfs, Walker};
+use rustc_hash::FxBuildHasher;
+use std::collections::BTreeMap;
 
 /// Actions by their top-level resources.
 type ByResource = BTreeMap<ResourceIx, Vec<ActionIx>>;
@@ -35,7 +38,9 @@ impl Safeguards {
         {
             probes.values().flatten().for_each(|&probe| self.order(probe, a));
         }
-        self.order_after(m, &probes, &others, prerequisites(m), |_| true);
+        let colocated = m.colocations.iter().filter(|it| it.score.is_infinite()).map(|it| (it.dependent, it.primary));
+        let prerequisites = m.strict.dependencies.iter().map(|it| (it.then.0, it.first.0)).chain(colocated);
+        self.order_after(m, &probes, &others, prerequisites, true);
     }
 
     /// A remote node that the status knows nothing of may run a resource that is not probed there. Its inventory comes
@@ -67,11 +72,11 @@ impl Safeguards {
 
     /// After a refresh, a resource counts as stopped until its probes find it. So these wait for them:
     ///
-    /// - the stops and demotions of what it depends on, which would otherwise end under it;
-    /// - those of healthy resources, if they may be due only to its absence;
+    /// - the stops and demotions of what it depends on, which would otherwise end under it, and of what runs on its node;
+    /// - those of healthy resources, if they may be due only to its absence, or may have to be postponed;
     /// - whatever takes capacity on the probed node.
     pub(super) fn act_after_probes(&mut self, m: &Model, graph: &CompactGraph) {
-        let [mut probes, mut delayed, mut ends, mut healthy_ends] = [(); 4].map(|()| ByResource::new());
+        let [mut probes, mut delayed, mut ends, mut deferrable] = [(); 4].map(|()| ByResource::new());
         for (step, a) in graph.steps.iter().map(|step| (step, action_of(step))) {
             let Some(r) = m[a].resource.filter(|_| !m[a].pseudo() && !self.blocked.contains_key(&a)) else { continue };
             let top = whole(m, r);
@@ -82,20 +87,16 @@ impl Safeguards {
                 freed.into_iter().for_each(|freed| self.order(a, freed));
             } else if probed(step).is_some() && m[a].node.is_some_and(|node| has_moving_connection(m, node)) {
                 delayed.entry(top).or_default().push(a);
-            } else if matches!(m[a].task, Task::Stop | Task::Demote) {
-                ends.entry(top).or_default().push(a);
-                if m.strict.may_stay.binary_search(&r).is_ok() && !must_end(m, r) {
-                    healthy_ends.entry(top).or_default().push(a);
-                }
+            } else if matches!(m[a].task, Task::Stop | Task::Demote | Task::MigrateTo) {
+                let can_wait = !m[r].is(ResourceFlags::FAILED) && !must_end(m, r);
+                ends.entry(top).or_default().extend((m[a].task != Task::MigrateTo).then_some(a));
+                deferrable.entry(top).or_default().extend(can_wait.then_some(a));
             }
         }
-        let is_group = |r: &ResourceIx| m[*r].kind() == Kind::Group;
-        let has_members = |top| is_group(&top) || m[top].children.iter().any(is_group);
         let dependents = m.strict.dependencies.iter().filter(|it| it.symmetric).map(|it| (it.first.0, it.then.0));
-        self.order_after(m, &probes, &ends, dependents.clone(), |_| false);
-        self.order_after(m, &delayed, &ends, dependents, |_| false);
-        self.order_after(m, &probes, &healthy_ends, prerequisites(m), has_members);
-        self.order_after_influences(m, &probes, &healthy_ends);
+        self.order_after(m, &probes, &ends, dependents.clone().chain(hosted(m)), false);
+        self.order_after(m, &delayed, &ends, dependents, false);
+        self.order_after_influences(m, &probes, &deferrable);
     }
 
     /// Orders actions after the probes of the resources that `edges` lead to, directly or not, and perhaps after their
@@ -106,47 +107,34 @@ impl Safeguards {
         probes: &ByResource,
         actions: &ByResource,
         edges: impl Iterator<Item = (ResourceIx, ResourceIx)>,
-        awaits_own: impl Fn(ResourceIx) -> bool,
+        awaits_own: bool,
     ) {
         if probes.is_empty() || actions.is_empty() {
             return;
         }
-        let mut next = BTreeMap::<ResourceIx, BTreeSet<ResourceIx>>::new();
-        for (from, to) in edges {
-            next.entry(m.top_with_bundle(from)).or_default().insert(m.top_with_bundle(to));
-        }
+        let next: DiGraphMap<_, (), FxBuildHasher> = edges.map(|it| (whole(m, it.0), whole(m, it.1))).collect();
         for (&top, actions) in actions {
-            for &probe in probes.get(&top).into_iter().flatten().filter(|_| awaits_own(top)) {
+            let reached = Dfs::new(&next, top).iter(&next).filter(|&it| awaits_own || it != top);
+            for &probe in reached.filter_map(|it| probes.get(&it)).flatten() {
                 actions.iter().for_each(|&a| self.order(probe, a));
-            }
-            let (mut seen, mut open) = (BTreeSet::from([top]), vec![top]);
-            while let Some(r) = open.pop() {
-                for &reached in next.get(&r).into_iter().flatten().filter(|&&reached| seen.insert(reached)) {
-                    open.push(reached);
-                    for &probe in probes.get(&reached).into_iter().flatten() {
-                        actions.iter().for_each(|&a| self.order(probe, a));
-                    }
-                }
             }
         }
     }
 
-    /// Orders actions after the probes of each resource that is active nowhere, and may have changed their placement by
-    /// a chain of constraints or by its need for capacity.
+    /// Orders actions after the probes of each resource that may have changed their placement by a chain of constraints,
+    /// or by its need for capacity.
     fn order_after_influences(&mut self, m: &Model, probes: &ByResource, actions: &ByResource) {
         if probes.is_empty() || actions.is_empty() {
             return;
         }
-        let mut sets = UnionFind::<usize>::new(m.resources.len());
-        let users: Vec<ResourceIx> = primitives(m).filter(|&r| uses_capacity(m, r)).collect();
-        let competing = users.iter().map(|&r| (users[0], r));
-        let colocated = m.colocations.iter().map(|it| (it.dependent, it.primary));
-        for (a, b) in prerequisites(m).chain(colocated).chain(competing) {
-            sets.union(m.top_with_bundle(a).index(), m.top_with_bundle(b).index());
-        }
+        let (mut sets, users) = (connected(m, 0), Vec::from_iter(primitives(m).filter(|&r| uses_capacity(m, r))));
+        users.iter().for_each(|&r| _ = sets.union(whole(m, users[0]).index(), whole(m, r).index()));
         let mut by_set = BTreeMap::<usize, Vec<ActionIx>>::new();
-        for (&top, probes) in probes.iter().filter(|it| m.leaves(*it.0).iter().all(|&r| m[r].active.is_empty())) {
-            by_set.entry(sets.find(top.index())).or_default().extend(probes);
+        for (top, probes) in probes {
+            // Any instance of an anonymous clone may stand for the one on the probed node.
+            let is_absent =
+                |&&a: &&ActionIx| m[a].resource.is_some_and(|r| m[r].active.is_empty() || m.is_anonymous(r));
+            by_set.entry(sets.find(top.index())).or_default().extend(probes.iter().filter(is_absent));
         }
         for (top, actions) in actions {
             for &probe in by_set.get(&sets.find(top.index())).into_iter().flatten() {
@@ -156,16 +144,19 @@ impl Safeguards {
     }
 }
 
+/// The sets of top-level resources that constraints connect, or that provide each other's nodes. There is room for
+/// further elements after them.
+pub(super) fn connected(m: &Model, further: usize) -> UnionFind<usize> {
+    let mut sets = UnionFind::new(m.resources.len() + further);
+    let related = relations(m).into_iter().flat_map(|(a, all)| all.into_iter().map(move |b| (a, b)));
+    related.chain(hosted(m)).for_each(|(a, b)| _ = sets.union(whole(m, a).index(), whole(m, b).index()));
+    sets
+}
+
 /// Whether a remote host is connected, and its operations wait only until another member has taken that over.
 fn has_moving_connection(m: &Model, node: NodeIx) -> bool {
     let connection = m[node].connection.filter(|_| m[node].is_remote() && m[node].online());
     connection.is_some_and(|it| planned(m, it, Task::MigrateFrom, None).is_some())
-}
-
-/// Each resource, with one that it cannot run without.
-fn prerequisites(m: &Model) -> impl Iterator<Item = (ResourceIx, ResourceIx)> {
-    let colocated = m.colocations.iter().filter(|it| it.score.is_infinite()).map(|it| (it.dependent, it.primary));
-    m.strict.dependencies.iter().map(|it| (it.then.0, it.first.0)).chain(colocated)
 }
 
 /// The pseudo-action that all starts and migrations wait for if they need capacity on this node.

@@ -1,15 +1,12 @@
 //! Decisions that the planner imposes on the scheduler's next attempt, because its last graph was wrong.
 
-use super::presence::{Level, action_of, is_planned, members, planned, presences, primitives};
-use super::withhold::uses_capacity;
+use super::presence::{Level, action_of, is_planned, planned, primitives};
 use super::{colocations, deadlocks};
 use crate::scheduler::actions::first;
 use crate::scheduler::graph::CompactGraph;
 use crate::scheduler::model::{
-    ActionFlags, ActionIx, ActionKey, Cause, Kind, Kinds, Model, NodeIx, Order, PlacementStrategy, ResourceFlags,
-    ResourceIx, Role, Task,
+    ActionFlags, ActionIx, ActionKey, Cause, Kind, Kinds, Model, NodeIx, ResourceIx, Role, Task,
 };
-use crate::scheduler::placement::fits;
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -38,8 +35,7 @@ impl Revision {
     /// A new revision voids those of higher ranks, which have only answered actions that it may change.
     pub(super) fn rank(self) -> u8 {
         match self {
-            Revision::Ban(..) | Revision::Reserve(_) => 0,
-            Revision::KeepFailure(_) | Revision::WithoutMigration(_) => 0,
+            Revision::Ban(..) | Revision::Reserve(_) | Revision::KeepFailure(_) | Revision::WithoutMigration(_) => 0,
             Revision::SkipRestart(..) | Revision::Hold(..) => 1,
             Revision::Restart(..) => 2,
         }
@@ -67,7 +63,7 @@ impl Model {
         let mut found = self.strict.requested.clone();
         let migrations = deadlocks::stuck_migrations(self, graph).into_iter().map(Revision::WithoutMigration);
         let silent = migrations.chain(idle_clones(self, graph)).chain(missing_promotions(self));
-        found.extend(silent.map(|it| (it, String::new())).chain(blocked_arrivals(self)));
+        found.extend(silent.map(|it| (it, String::new())));
         found.retain(|&revision, _| !self.is_revised(revision));
         // A restart can add the very start or promotion for lack of which another one would be held.
         if found.keys().any(|it| matches!(it, Revision::Restart(..))) {
@@ -80,7 +76,6 @@ impl Model {
         // Colocations are judged by the state that the plan ends in, so its actions have to be final.
         if found.is_empty() {
             found = colocations::bans(self);
-            found.extend(evicted_in_vain(self).into_iter().map(|r| (Revision::Reserve(r), String::new())));
             found.retain(|&revision, _| !self.is_revised(revision));
         }
         found
@@ -145,46 +140,4 @@ fn missing_promotions(m: &Model) -> impl Iterator<Item = Revision> {
             && first(m, r, Task::Promote, None).is_some_and(|a| m[a].optional() && m[a].runnable())
     };
     primitives(m).filter(is_left_out).map(|r| Revision::Restart(r, Level::Promoted))
-}
-
-/// The prerequisites that lose their capacity to a resource which then cannot run.
-fn evicted_in_vain(m: &Model) -> Vec<ResourceIx> {
-    let stopping = m.strict.may_stay.iter().copied().filter(|&r| m[r].assigned.is_none() && uses_capacity(m, r));
-    let mut evicted = Vec::from_iter(stopping.filter(|&r| m.quorate && !fits(m, r, m[r].active[0])));
-    if !evicted.is_empty() {
-        let is_idle =
-            |&r: &ResourceIx| uses_capacity(m, r) && !presences(m, r, Level::Active).iter().any(|it| it.after());
-        let wasted: BTreeSet<_> = primitives(m).filter(is_idle).filter_map(|r| m[r].assigned_node()).collect();
-        let needed: BTreeSet<_> = m.strict.dependencies.iter().map(|it| m.top_with_bundle(it.first.0)).collect();
-        evicted.retain(|&r| wasted.contains(&m[r].active[0]) && needed.contains(&m.top_with_bundle(r)));
-    }
-    evicted
-}
-
-/// The resources that cannot start on their new node, because they take the capacity of a prerequisite there.
-fn blocked_arrivals(m: &Model) -> Revisions {
-    let arrival = |order: &Order| {
-        let (prerequisite, then) = (order.first.resource?, order.then.resource?);
-        (m[then].parent.is_none() && m[then].kind() < Kind::Clone).then_some(())?;
-        let leaves = members(m, &then);
-        let node = m[*leaves.first()?].assigned_node()?;
-        let is_evicted = |&r: &ResourceIx| {
-            let is_wanted = m[r].target_role != Some(Role::Stopped) && !m[r].is(ResourceFlags::FAILED);
-            m[r].assigned.is_none() && is_wanted && uses_capacity(m, r) && m.is_ancestor(prerequisite, r)
-        };
-        let is_blocked = |&r: &ResourceIx| {
-            !m[r].active.contains(&node) && first(m, r, Task::Start, None).is_none_or(|a| !m[a].runnable())
-        };
-        // It could not go elsewhere without the resource that it follows.
-        let follows = |&r: &ResourceIx| m[r].this_with.iter().any(|&it| m[it].explicit);
-        let evicts = leaves.iter().any(|&r| uses_capacity(m, r)) && m[node].active.iter().any(is_evicted);
-        (evicts && leaves.iter().all(is_blocked) && !leaves.iter().chain([&then]).any(follows)).then(|| {
-            (Revision::Ban(then, Level::Active, node), format!("{} needs the capacity there", m.id(prerequisite)))
-        })
-    };
-    if !m.quorate || m.options.placement == PlacementStrategy::Default {
-        return Revisions::new();
-    }
-    let is_start = |it: &&Order| it.kinds.has(Kinds::BLOCKS) && it.then.key == Some(ActionKey::of(Task::Start));
-    m.orders.iter().filter(is_start).filter_map(arrival).collect()
 }

@@ -2,15 +2,16 @@
 
 use super::guests::probed;
 use super::migrations::Pool;
-use super::presence::{Level, action_of, is_connected, is_planned, planned, presences};
+use super::presence::{Level, action_of, is_connected, is_planned, is_probe, planned, presences};
 use super::quorum::uncertain_without_quorum;
 use super::revisions::{Revision, Revisions};
 use super::unprobed::{Unprobed, launcher_probes};
+use super::withhold::{Pending, dependent_actions, pending_actions};
 use super::{correct_orderings, deadlocks};
 use crate::scheduler::actions::{first, is_unfenced};
 use crate::scheduler::graph::{Action, CompactGraph, ElementKind};
 use crate::scheduler::model::{
-    ActionFlags, ActionIx, ActionKey, Model, NodeFlags, NodeIx, QuorumPolicy, ResourceFlags, ResourceIx, Task, sym,
+    ActionFlags, ActionIx, ActionKey, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Task, sym,
 };
 use crate::scheduler::survivors;
 use cib_core::rules::is_true;
@@ -108,16 +109,11 @@ impl Safeguards {
     /// Also leaves out what depends on the unfinished actions of earlier transitions ([CT-5.16]), and on those that are
     /// pending in the status. `model` has decided `graph` and these safeguards.
     pub(super) fn withhold(&mut self, model: &Model, graph: &CompactGraph, unfinished: &[Action]) {
-        let pending = super::withhold::pending_actions(model).into_iter();
-        self.pending = pending
-            .map(|it| {
-                format!("{} on {}", ActionKey::of(it.task).text(it.primitive, &model.symbols), model.node_name(it.node))
-            })
-            .collect();
+        let task = |it: &Pending<'_>| ActionKey::of(it.task).text(it.primitive, &model.symbols);
+        self.pending =
+            pending_actions(model).iter().map(|it| format!("{} on {}", task(it), model.node_name(it.node))).collect();
         if !unfinished.is_empty() || !self.pending.is_empty() {
-            let found = super::withhold::dependent_actions(model, graph, unfinished);
-            self.withheld = found.removed;
-            self.skipped.extend(found.skipped);
+            self.withheld = dependent_actions(model, graph, unfinished, &mut self.skipped);
         }
     }
 
@@ -175,16 +171,17 @@ impl Safeguards {
     /// that could find the first.
     fn keep_duplicates_fenced(&mut self, m: &Model, unfencing: ActionIx) {
         let Some(node) = m[unfencing].node else { return };
-        let is_probe = |&a: &ActionIx| m[a].key == ActionKey::of(Task::Monitor) && is_planned(m, a);
         let has_disk = |&a: &ActionIx| m[a].node.is_some_and(|it| is_unfenced(m, it) && !m[it].is_remote_type());
-        // The status of a partition without quorum lacks what the majority has started.
-        let may_miss_copies = !m.quorate && m.options.no_quorum_policy != QuorumPolicy::Ignore;
         for r in survivors::unstoppable(m, node) {
-            if may_miss_copies || survivors::is_duplicate(m, r, survivors::pending_probes(m, r)) {
+            // The status of a partition without quorum lacks what the majority has started.
+            if !m.has_or_ignores_quorum() || survivors::is_duplicate(m, r, survivors::pending_probes(m, r)) {
                 self.blocked.insert(unfencing, format!("{} may be active there and on another node", m.id(r)));
             }
             let actions = survivors::instances(m, r).flat_map(|instance| m[instance].actions.iter().copied());
-            actions.filter(is_probe).filter(has_disk).for_each(|probe| self.order(probe, unfencing));
+            actions
+                .filter(|&a| is_probe(m, a) && is_planned(m, a))
+                .filter(has_disk)
+                .for_each(|probe| self.order(probe, unfencing));
         }
     }
 
@@ -307,11 +304,8 @@ impl Safeguards {
         };
         let Some(connection) = m[r].assigned_node().and_then(|node| m[node].connection) else { return };
         if !presences(m, connection, Level::Active).iter().any(|it| it.before && (it.end.is_none() || it.migrates)) {
-            self.revise(
-                Revision::WithoutMigration(r),
-                a,
-                format!("{} is not connected all the time", m.id(connection)),
-            );
+            let reason = format!("{} is not connected all the time", m.id(connection));
+            self.revise(Revision::WithoutMigration(r), a, reason);
         }
     }
 }

@@ -12,7 +12,8 @@ use crate::display::report::Report;
 use crate::display::simulate::{Copy, execute_compact};
 use crate::scheduler::graph::{CompactGraph, Step};
 use crate::scheduler::model::{Document, Model, ResourceFlags, Task};
-use crate::scheduler::placement::pins::{Placements, placement};
+use crate::scheduler::placement::pins::{Placement, Placements, placement};
+use std::collections::BTreeMap;
 
 /// How many plans are simulated ahead.
 const HORIZON: i64 = 12;
@@ -33,13 +34,30 @@ fn given_up(m: &Model) -> Placements {
 }
 
 enum Forecast {
-    Rests(Placements),
+    /// These states follow each other, and the last one lasts.
+    Rests(Vec<Placements>),
     /// These states follow each other for ever.
     Oscillates(Vec<Placements>),
 }
 
-fn varying(states: &[Placements]) -> Placements {
-    states.iter().flatten().filter(|it| states.iter().any(|state| !state.contains(it))).copied().collect()
+fn departures(states: &[Placements]) -> impl Iterator<Item = &Placement> {
+    states.array_windows().flat_map(|[before, after]| before.difference(after))
+}
+
+/// Whether each role of a primitive occurs as often in `all` as in `others`, on whichever nodes.
+fn covers<'a>(all: impl Iterator<Item = &'a Placement>, others: impl Iterator<Item = &'a Placement>) -> bool {
+    let mut counts = BTreeMap::new();
+    all.for_each(|it| *counts.entry((it.0, it.1)).or_insert(0) += 1);
+    others.for_each(|it| *counts.entry((it.0, it.1)).or_insert(0) -= 1);
+    counts.values().all(|&count| count >= 0)
+}
+
+/// An agent deletes its promotion score when it stops, which aborts the transition.
+fn deletes_score(m: &Model, step: &Step) -> bool {
+    let action = &m[action_of(step)];
+    let has_score = |(r, node)| m.attribute(node, format!("master-{}", m.text(m.history_name(r))).as_str()).is_some();
+    action.task == Task::Stop
+        && action.resource.filter(|&r| is_promotable(m, r)).zip(action.node).is_some_and(has_score)
 }
 
 impl Planner<'_> {
@@ -53,7 +71,8 @@ impl Planner<'_> {
             }
             match self.forecast(cib, &draft, &pins)? {
                 Forecast::Oscillates(states) => {
-                    let mut varying = varying(&states);
+                    let is_varying = |it: &&Placement| states.iter().any(|state| !state.contains(it));
+                    let mut varying = Placements::from_iter(states.iter().flatten().filter(is_varying).copied());
                     // If their pins do not help, something that they depend on gives way. So pin all that remains.
                     if varying.is_subset(&pins) {
                         varying = placements(&draft.model, true);
@@ -64,30 +83,21 @@ impl Planner<'_> {
                     pins.extend(varying);
                     draft = self.draft(cib, &pins, None)?;
                 }
-                Forecast::Rests(end) if end.is_disjoint(&given_up) => break,
-                Forecast::Rests(end) => {
-                    // A detour is left out only if the cluster gets to the same state, and nothing else takes one.
+                Forecast::Rests(states) => {
+                    let end = &states[states.len() - 1];
+                    if end.is_disjoint(&given_up) {
+                        break;
+                    }
+                    // A detour is left out only if as much runs in the end, and nothing else moves more.
                     pins.extend(end.intersection(&given_up));
                     let direct = self.draft(cib, &pins, None)?;
-                    let is_same = self::given_up(&direct.model).intersection(&end).all(|it| given_up.contains(it))
-                        && matches!(self.forecast(cib, &direct, &pins)?, Forecast::Rests(it) if it == end);
-                    return Ok(if is_same { direct } else { draft });
+                    let is_shorter = matches!(self.forecast(cib, &direct, &pins)?, Forecast::Rests(it)
+                        if covers(it[it.len() - 1].iter(), end.iter()) && covers(departures(&states), departures(&it)));
+                    return Ok(if is_shorter { direct } else { draft });
                 }
             }
         }
         Ok(draft)
-    }
-
-    /// Simulates a graph, and makes the next plan.
-    fn draft_after(
-        &self,
-        cib: &mut Document,
-        (m, now): (&Model, i64),
-        graph: &CompactGraph,
-        pins: &Placements,
-    ) -> Result<Draft, Error> {
-        execute_compact(&mut Copy::new(cib, now, false), m, graph, &[], &mut Report::new());
-        self.draft(cib, pins, None)
     }
 
     fn forecast(&self, cib: &Document, first: &Draft, pins: &Placements) -> Result<Forecast, Error> {
@@ -97,24 +107,25 @@ impl Planner<'_> {
             let Draft { model, graph, safeguards } = next.as_ref().unwrap_or(first);
             let state = placements(model, true);
             match states.iter().position(|earlier| *earlier == state) {
-                Some(at) if at + 1 == states.len() => return Ok(Forecast::Rests(state)),
+                Some(at) if at + 1 == states.len() => return Ok(Forecast::Rests(states)),
                 Some(at) => return Ok(Forecast::Oscillates(states.split_off(at))),
                 None => states.push(state),
             }
             let (mut graph, now) = (graph.clone(), model.now.saturating_add(round));
             safeguards.apply(&mut graph);
-            // The agent of a promotable clone deletes its score when it stops, which aborts the transition.
-            let task = |step: &Step| model[action_of(step)].task;
-            let deletes_score = |step: &Step| model[action_of(step)].resource.is_some_and(|r| is_promotable(model, r));
-            if round == 1 && graph.steps.iter().any(|step| task(step) == Task::Stop && deletes_score(step)) {
+            let draft_after = |cib: &mut Document, graph: &CompactGraph| {
+                execute_compact(&mut Copy::new(cib, now, false), model, graph, &[], &mut Report::new());
+                self.draft(cib, pins, None)
+            };
+            if round == 1 && graph.steps.iter().any(|step| deletes_score(model, step)) {
                 let mut stops = graph.clone();
-                stops.steps.retain(|step| !matches!(task(step), Task::Start | Task::MigrateTo));
-                let again = placements(&self.draft_after(&mut cib.clone(), (model, now), &stops, pins)?.model, true);
-                if given_up(model).is_subset(&again) && again.len() >= states[1].len() {
+                stops.steps.retain(|step| !matches!(model[action_of(step)].task, Task::Start | Task::MigrateTo));
+                let again = placements(&draft_after(&mut cib.clone(), &stops)?.model, true);
+                if given_up(model).is_subset(&again) && covers(again.iter(), states[1].iter()) {
                     return Ok(Forecast::Oscillates(states));
                 }
             }
-            next = Some(self.draft_after(&mut cib, (model, now), &graph, pins)?);
+            next = Some(draft_after(&mut cib, &graph)?);
         }
         Ok(Forecast::Oscillates(states.split_off(states.len() / 2)))
     }

@@ -3,14 +3,13 @@
 //! The scheduler orders them after the probes that it plans there. These rules cover the machines without such a probe.
 
 use super::prerequisites::{Roles, prerequisites_of_nodes};
-use super::presence::{Level, action_of, is_planned, presences};
+use super::presence::{Level, action_of, is_planned, is_probe, presences};
 use super::revisions::Revision;
 use super::safeguards::Safeguards;
 use crate::scheduler::actions::{is_discoverable, launcher};
 use crate::scheduler::graph::CompactGraph;
 use crate::scheduler::model::{
-    ActionIx, ActionKey, Location, Model, NodeFlags, NodeIx, NodeKind, ProbeMode, ResourceFlags, ResourceIx, Score,
-    Symbol, Task,
+    ActionIx, Location, Model, NodeFlags, NodeIx, NodeKind, ProbeMode, ResourceFlags, ResourceIx, Score, Symbol, Task,
 };
 use crate::scheduler::status::is_unseen;
 use crate::scheduler::survivors;
@@ -29,10 +28,6 @@ pub(super) struct Unprobed {
 pub(super) fn launcher_probes(m: &Model, guest: NodeIx) -> impl Iterator<Item = ActionIx> {
     let actions = launcher(m, guest).into_iter().flat_map(|launcher| m[launcher].actions.iter().copied());
     actions.filter(|&a| is_probe(m, a) && is_planned(m, a))
-}
-
-fn is_probe(m: &Model, a: ActionIx) -> bool {
-    m[a].key == ActionKey::of(Task::Monitor)
 }
 
 /// Whether a machine without a history may be running. A guest that the plan connects counts as online, but is not

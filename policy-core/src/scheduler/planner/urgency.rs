@@ -43,18 +43,15 @@ pub(in crate::scheduler) fn without_ticket(m: &Model) -> BTreeSet<ResourceIx> {
         dependents.entry(it.first).or_default().push(it.then);
     }
     for it in m.colocations.iter().filter(|it| it.score.is_infinite()) {
-        dependents
-            .entry((it.primary, level(it.primary_role)))
-            .or_default()
-            .push((it.dependent, level(it.dependent_role)));
+        let (primary, dependent) = ((it.primary, level(it.primary_role)), (it.dependent, level(it.dependent_role)));
+        dependents.entry(primary).or_default().push(dependent);
     }
     while let Some((r, ended)) = open.pop() {
         for leaf in m.leaves(r) {
             for r in successors(Some(leaf), |&r| m[r].parent) {
                 found.extend((ended == Level::Active || m[leaf].role == Role::Promoted).then_some(r));
-                open.extend(
-                    [ended, Level::Promoted].into_iter().filter_map(|it| dependents.remove(&(r, it))).flatten(),
-                );
+                let roles = [(r, ended), (r, Level::Promoted)];
+                open.extend(roles.iter().filter_map(|it| dependents.remove(it)).flatten());
             }
         }
     }
@@ -97,6 +94,5 @@ pub(super) fn is_urgent(m: &Model, r: ResourceIx, node: NodeIx, waiting: NodeIx)
     let is_leaving = m[node].is(NodeFlags::SHUTDOWN)
         && node != host(m, waiting, false)
         && shutdowns.all(|it| it.flags.has(ActionFlags::IN_GRAPH));
-    let lacks_quorum = !m.quorate && m.options.no_quorum_policy != QuorumPolicy::Ignore;
-    lacks_quorum || must_end(m, r) || is_leaving || m[r].is(ResourceFlags::FAILED)
+    !m.has_or_ignores_quorum() || must_end(m, r) || is_leaving || m[r].is(ResourceFlags::FAILED)
 }

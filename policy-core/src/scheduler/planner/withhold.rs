@@ -8,7 +8,7 @@ use super::surplus::whole;
 use crate::scheduler::actions::launcher;
 use crate::scheduler::graph::{Action, CompactGraph, ElementKind};
 use crate::scheduler::model::{
-    ActionIx, ActionKey, End, Model, NodeFlags, NodeIx, PlacementStrategy, ResourceFlags, ResourceIx, Task,
+    ActionIx, ActionKey, End, Model, NodeFlags, NodeIx, PlacementStrategy, ResourceFlags, ResourceIx, Task, base_name,
 };
 use crate::scheduler::status::entry::status;
 use crate::scheduler::survivors;
@@ -48,10 +48,6 @@ fn providers(m: &Model, node: NodeIx) -> impl Iterator<Item = ResourceIx> {
     m[node].connection.into_iter().chain(launcher(m, node))
 }
 
-fn without_instance(id: &str) -> &str {
-    id.split_once(':').map_or(id, |(name, _)| name)
-}
-
 pub(super) fn uses_capacity(m: &Model, r: ResourceIx) -> bool {
     m.options.placement != PlacementStrategy::Default && !m[r].utilization.is_empty()
 }
@@ -85,13 +81,8 @@ pub(crate) fn pending_actions(m: &Model) -> Vec<Pending<'_>> {
                 let Some(task) = entry.task.filter(|&task| changes_state(task) && is_awaited) else { continue };
                 let ends =
                     [entry.migrate_source, entry.migrate_target].into_iter().filter_map(|it| m.node(m.text(it?)));
-                found.push(Pending {
-                    primitive: m.text(history.id),
-                    task,
-                    node,
-                    places: ends.chain([node]).collect(),
-                    member,
-                });
+                let (primitive, places) = (m.text(history.id), ends.chain([node]).collect());
+                found.push(Pending { primitive, task, node, places, member });
             }
         }
     }
@@ -102,9 +93,9 @@ impl Busy {
     fn of(m: &Model, unfinished: &[Action]) -> Self {
         let mut instances = FxHashMap::<&str, Vec<ResourceIx>>::default();
         for r in (0..m.resources.len()).map(ResourceIx::new).filter(|&r| m[r].is_primitive()) {
-            instances.entry(without_instance(m.id(r))).or_default().push(r);
+            instances.entry(base_name(m.id(r))).or_default().push(r);
         }
-        let instances = |primitive: &str| instances.get(without_instance(primitive)).map_or(&[][..], |all| all);
+        let instances = |primitive: &str| instances.get(base_name(primitive)).map_or(&[][..], |all| all);
         let mut busy = Busy::default();
         for action in unfinished {
             if action.element.operation == "stonith" {
@@ -232,20 +223,18 @@ enum Fact {
     Unsettled(ResourceIx),
 }
 
-/// The ids of the actions that must not be executed.
-pub(super) struct Withheld {
-    /// These are left out, also as inputs of other actions.
-    pub(super) removed: BTreeSet<u32>,
-    /// These count as done, so that the other instances of their clone go on.
-    pub(super) skipped: BTreeSet<u32>,
-}
-
-pub(super) fn dependent_actions(m: &Model, graph: &CompactGraph, unfinished: &[Action]) -> Withheld {
+/// The ids of the actions that are left out, also as inputs of others. It adds to `skipped` those that count as done, so
+/// that the other instances of their clone go on.
+pub(super) fn dependent_actions(
+    m: &Model,
+    graph: &CompactGraph,
+    unfinished: &[Action],
+    skipped: &mut BTreeSet<u32>,
+) -> BTreeSet<u32> {
     let mut search = Search::new(m, graph, Busy::of(m, unfinished));
-    let mut skipped = BTreeSet::new();
-    search.conclude(search.direct(&mut skipped));
+    search.conclude(search.direct(skipped));
     search.conclude(search.shutdowns());
-    Withheld { removed: search.withheld().map(|action| action.element.id).collect(), skipped }
+    search.withheld().map(|action| action.element.id).collect()
 }
 
 struct Search<'a> {
@@ -264,16 +253,8 @@ struct Search<'a> {
 impl<'a> Search<'a> {
     fn new(m: &'a Model, graph: &'a CompactGraph, busy: Busy) -> Self {
         let (steps, followers, known) = Default::default();
-        let mut search = Search {
-            m,
-            graph,
-            only_fenced: only_fenced(m, graph, &busy),
-            busy,
-            related: relations(m),
-            steps,
-            followers,
-            known,
-        };
+        let (only_fenced, related) = (only_fenced(m, graph, &busy), relations(m));
+        let mut search = Search { m, graph, busy, only_fenced, related, steps, followers, known };
         for (at, step) in graph.steps.iter().enumerate() {
             for &input in &step.inputs {
                 search.followers.entry(input).or_default().push(at);
