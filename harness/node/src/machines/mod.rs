@@ -21,6 +21,7 @@ use harness_ownership::{Refusal, Role};
 use policy_core::coordinator::controller::{Operation, Report};
 use policy_core::scheduler::graph::Primitive;
 use policy_core::scheduler::holdings::Holding;
+use policy_core::scheduler::status::POSTPONED;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// One machine, as the node that sends it operations knows it.
@@ -268,7 +269,8 @@ impl Machines {
         }
         let Some(machine) = self.get(operation.remote.as_deref()) else { return };
         // An operation with other parameters may be about another service ([OW-9.2]).
-        let needs_entry = matches!(&*operation.task, "stop" | "demote" | "migrate_from");
+        let needs_entry =
+            matches!(&*operation.task, "stop" | "demote" | "migrate_from") || operation.meta(POSTPONED).is_some();
         let entry =
             machine.inventory.entries().get(&*operation.resource).filter(|it| it.has_run && (is_probe || needs_entry));
         let earlier = entry.filter(|_| operation.task == "stop").and_then(|it| it.definition.before_refresh());

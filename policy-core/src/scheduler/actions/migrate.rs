@@ -135,7 +135,7 @@ fn keeps_running(m: &Model, r: ResourceIx) -> bool {
 
 /// Whether the stop on the source is blocked, as by a dependent, so that the migration cannot be broken off either.
 fn cannot_stop(m: &Model, r: ResourceIx, source: NodeIx) -> bool {
-    !m[r].is(ResourceFlags::FAILED) && first(m, r, Task::Stop, Some(source)).is_some_and(|a| !m[a].runnable())
+    !m.has_failed_on(r, source) && first(m, r, Task::Stop, Some(source)).is_some_and(|a| !m[a].runnable())
 }
 
 /// Whether a resource is managed, and both ends of its migration can be told what to do.

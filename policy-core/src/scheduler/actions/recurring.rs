@@ -9,7 +9,7 @@ use crate::scheduler::model::{
 };
 use crate::scheduler::ordering::order;
 use crate::scheduler::status::order::sorted;
-use crate::scheduler::status::{active_range, digest};
+use crate::scheduler::status::{POSTPONED, active_range};
 
 /// Plans the recurring operations of a primitive `[AC-11.2]`.
 pub(super) fn plan(m: &mut Model, r: ResourceIx) {
@@ -34,24 +34,19 @@ pub(super) fn plan(m: &mut Model, r: ResourceIx) {
 }
 
 impl Model {
-    /// Creates the recurring operations that a primitive lacks in its present role on its present node. There are none
-    /// if its parameters have changed since its start: they would check a service that does not run yet, and fail.
+    /// Creates the recurring operations that a primitive lacks in its present role on its present node.
     pub(crate) fn missing_monitors(&mut self, r: ResourceIx) -> Vec<ActionIx> {
         let Some(node) = self.current_node(r) else { return Vec::new() };
-        let (mut running, mut starts) = (Vec::new(), Vec::new());
+        let mut running = Vec::new();
         for sorted in histories(self, r, node).map(|history| sorted(self, history)) {
-            let entries = active_range(self, &sorted);
-            running.extend(entries.iter().map(|&it| (self[it].task, self[it].interval_ms)));
-            starts.extend(entries.first().filter(|&&it| self[it].interval_ms == 0));
-        }
-        if starts.into_iter().any(|start| digest::compare(self, r, node, start).differs()) {
-            return Vec::new();
+            running.extend(active_range(self, &sorted).iter().map(|&it| (self[it].task, self[it].interval_ms)));
         }
         let (present, mut missing) = (self[r].role, Vec::new());
         for op in self[r].ops() {
             let is_due = qualifies(self, r, op).is_some_and(|role| is_for(role, present));
             if is_due && !running.contains(&(Some(self[op].name), self[op].interval_ms)) {
                 let monitor = create(self, r, key_of(self, op), self[op].name, Some(node), false);
+                set_meta(self, monitor, POSTPONED, "true");
                 if present == Role::Promoted {
                     set_meta(self, monitor, "op_target_rc", "8");
                 }

@@ -47,11 +47,15 @@ pub(super) fn needed_by(m: &Model, dependents: impl Iterator<Item = ResourceIx>)
 }
 
 impl Safeguards {
-    /// A dead service under a blocked one cannot be restarted. If its failure expired, it would count as running.
+    /// A dead service may not be restarted under a fixed one. If its failure were cleared, it would count as running.
     pub(super) fn keep_failures(&mut self, m: &Model) {
         if !m.strict.expired_monitors.is_empty() {
-            let needed = needed_by(m, primitives(m).filter(|&r| is_held(m, r)));
-            let kept = m.strict.expired_monitors.iter().filter(|r| needed.contains_key(r));
+            let needed = needed_by(m, primitives(m).filter(|&r| is_fixed(m, r) && !m[r].active.is_empty()));
+            let kept = m
+                .strict
+                .expired_monitors
+                .iter()
+                .filter(|&&r| needed.get(&r).is_some_and(|&it| is_held(m, it) || !is_fixed(m, r)));
             self.revisions.extend(kept.map(|&r| (Revision::KeepFailure(r), String::new())));
         }
     }

@@ -129,10 +129,8 @@ fn explain_cycle(m: &Model, graph: &CompactGraph, cycle: &[usize]) -> String {
             )
         })
     });
-    behind_connection.unwrap_or_else(|| {
-        let keys = steps.take(8).map(|step| step.action.element.key.as_str());
-        format!("orderings form a cycle, with {}", keys.collect::<Vec<_>>().join(" after "))
-    })
+    let keys = Vec::from_iter(steps.take(8).map(|step| step.action.element.key.as_str()));
+    behind_connection.unwrap_or_else(|| format!("orderings form a cycle, with {}", keys.join(" after ")))
 }
 
 impl Safeguards {

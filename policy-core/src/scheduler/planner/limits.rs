@@ -44,8 +44,7 @@ impl Safeguards {
     fn keep_total(&mut self, m: &Model, all: &[ResourceIx], level: Level, limit: (&str, i32)) {
         let users = all.iter().flat_map(|&r| counted(m, r, level)).filter(|it| !it.migrates || it.end.is_some());
         // A migration is one instance all the time.
-        let users = users.map(|it| (Presence { end: it.end.filter(|_| !it.migrates), ..it }, 1));
-        let users = Vec::from_iter(users);
+        let users = Vec::from_iter(users.map(|it| (Presence { end: it.end.filter(|_| !it.migrates), ..it }, 1)));
         self.keep_count(&users, limit);
         // The ownership record refuses it beside a surplus, so it waits for that to stop.
         let (staying, leaving): (Vec<_>, Vec<_>) =

@@ -42,7 +42,7 @@ pub(super) use urgency::{must_end_despite, without_ticket};
 pub(crate) use withhold::pending_actions;
 
 use super::actions::{ends_migration, finish_migrations};
-use super::graph::{Action, CompactGraph};
+use super::graph::{Action, CompactGraph, Step};
 use super::model::{ActionKey, Document, Model, Role};
 use super::placement::{pins::Placements, switchovers};
 use super::prepare::exclude_newcomers;
@@ -199,8 +199,10 @@ impl Draft {
         }
         safeguards.apply(&mut graph);
         graph.steps.retain(|step| !ids.contains(&step.action.element.id));
-        // A fencing may end what has blocked an action.
-        let unblocks = !safeguards.blocked.is_empty() && graph.steps.iter().any(fences);
+        // A fencing may end what has blocked an action, and a stop may end a cycle.
+        let stops = |it: &Step| it.action.primitive.is_some() && it.action.element.operation == "stop";
+        let unblocks = |it: &Step| fences(it) || (stops(it) && !safeguards.cycles.is_empty());
+        let unblocks = !safeguards.blocked.is_empty() && graph.steps.iter().any(unblocks);
         graph.needs_next_plan = unblocks || !finishing.is_empty() || ends_migration(&model, &graph);
         graph.needs_next_plan |= colocations::are_left_open(&model, &graph);
         graph.steps.append(&mut finishing);

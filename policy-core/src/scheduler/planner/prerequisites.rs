@@ -26,10 +26,8 @@ pub(super) fn prerequisites_of_nodes(m: &Model, dependencies: &[Dependency]) -> 
         }
         (!found.is_empty()).then_some((node, found))
     };
-    m.nodes_in_order()
-        .filter(|&it| matches!(m[it].kind, NodeKind::Remote | NodeKind::Guest))
-        .filter_map(of_node)
-        .collect()
+    let is_machine = |&it: &NodeIx| matches!(m[it].kind, NodeKind::Remote | NodeKind::Guest);
+    m.nodes_in_order().filter(is_machine).filter_map(of_node).collect()
 }
 
 /// Bans those from their nodes. The scheduler would place them there to balance the load, and then drop the ordering

@@ -34,8 +34,8 @@ impl Safeguards {
                 others.entry(top).or_default().push(a);
             }
         }
-        for a in graph.steps.iter().map(action_of).filter(|&a| m[a].task == Task::DoShutdown && m.options.have_watchdog)
-        {
+        let needs_all = |&a: &ActionIx| m[a].task == Task::DoShutdown && m.options.have_watchdog;
+        for a in graph.steps.iter().map(action_of).filter(needs_all) {
             probes.values().flatten().for_each(|&probe| self.order(probe, a));
         }
         let colocated = m.colocations.iter().filter(|it| it.score.is_infinite()).map(|it| (it.dependent, it.primary));
@@ -148,8 +148,9 @@ impl Safeguards {
 /// further elements after them.
 pub(super) fn connected(m: &Model, further: usize) -> UnionFind<usize> {
     let mut sets = UnionFind::new(m.resources.len() + further);
-    let related = relations(m).into_iter().flat_map(|(a, all)| all.into_iter().map(move |b| (a, b)));
-    related.chain(hosted(m)).for_each(|(a, b)| _ = sets.union(whole(m, a).index(), whole(m, b).index()));
+    let related = relations(m);
+    let pairs = related.all_edges().map(|(a, b, ())| (a, b)).chain(hosted(m));
+    pairs.for_each(|(a, b)| _ = sets.union(whole(m, a).index(), whole(m, b).index()));
     sets
 }
 

@@ -12,7 +12,8 @@ use crate::scheduler::model::{
 };
 use crate::scheduler::status::entry::status;
 use crate::scheduler::survivors;
-use rustc_hash::{FxHashMap, FxHashSet};
+use petgraph::graphmap::UnGraphMap;
+use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The resources and nodes that unfinished actions affect.
@@ -75,8 +76,7 @@ pub(crate) fn pending_actions(m: &Model) -> Vec<Pending<'_>> {
     for node in m.nodes_in_order().filter(|&node| is_up(node) && providers(m, node).all(works)) {
         let member = m[node].connection.map_or(node, |connection| m[connection].active[0]);
         for history in m[node].histories.iter().map(|&history| &m[history]) {
-            for entry in history.entries().map(|entry| &m[entry]).filter(|entry| entry.status == Some(status::PENDING))
-            {
+            for entry in history.entries().map(|it| &m[it]).filter(|it| it.status == Some(status::PENDING)) {
                 let is_awaited = entry.on_node.is_none_or(|name| m.node(m.text(name)) == Some(member));
                 let Some(task) = entry.task.filter(|&task| changes_state(task) && is_awaited) else { continue };
                 let ends =
@@ -152,15 +152,12 @@ impl Busy {
     }
 }
 
-/// The pairs of related top-level resources, each in both directions.
-pub(super) fn relations(m: &Model) -> FxHashMap<ResourceIx, FxHashSet<ResourceIx>> {
-    let mut related = FxHashMap::<_, FxHashSet<_>>::default();
-    let mut relate = |a: ResourceIx, b: ResourceIx| {
+/// The related top-level resources.
+pub(super) fn relations(m: &Model) -> UnGraphMap<ResourceIx, (), FxBuildHasher> {
+    let mut related = UnGraphMap::default();
+    let mut relate = |a, b| {
         let (a, b) = (whole(m, a), whole(m, b));
-        if a != b {
-            related.entry(a).or_default().insert(b);
-            related.entry(b).or_default().insert(a);
-        }
+        related.extend((a != b).then_some((a, b)));
     };
     m.colocations.iter().for_each(|colocation| relate(colocation.dependent, colocation.primary));
     for r in (0..m.resources.len()).map(ResourceIx::new) {
@@ -242,7 +239,7 @@ struct Search<'a> {
     graph: &'a CompactGraph,
     busy: Busy,
     only_fenced: BTreeSet<ResourceIx>,
-    related: FxHashMap<ResourceIx, FxHashSet<ResourceIx>>,
+    related: UnGraphMap<ResourceIx, (), FxBuildHasher>,
     /// The steps of each [owner](Self::owner).
     steps: FxHashMap<ResourceIx, Vec<usize>>,
     /// The steps that wait for the action with an id.
@@ -316,9 +313,7 @@ impl<'a> Search<'a> {
         while let Some(fact) = open.pop() {
             match fact {
                 _ if !self.known.insert(fact) => {}
-                Fact::Unsettled(r) => {
-                    open.extend(self.related.get(&r).into_iter().flatten().copied().map(Fact::Resource))
-                }
+                Fact::Unsettled(r) => open.extend(self.related.neighbors(r).map(Fact::Resource)),
                 Fact::Resource(r) => open.extend(self.steps.get(&r).into_iter().flatten().copied().map(Fact::Step)),
                 Fact::Step(at) => self.follow(at, &mut open),
             }

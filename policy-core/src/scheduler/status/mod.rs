@@ -36,6 +36,9 @@ pub const REPROBE: &str = super::planner::reprobes::REPROBE;
 /// The meta-attribute of a probe in a guest whose failure is recorded as "not installed" ([OW-2.3]).
 pub const RUNS_OUTSIDE: &str = "runs_outside";
 
+/// The meta-attribute of a monitor whose resource waits for a change. It runs with the parameters of the start.
+pub const POSTPONED: &str = "postponed";
+
 /// The attribute of an `lrm_resource` by which a coordinator tells the planner that the instance may be promoted.
 pub const PROMOTION_CLAIM: &str = "promotion-claim";
 
