@@ -10,10 +10,10 @@ use crate::scheduler::model::{
     ResourceIx, Role, Task,
 };
 use crate::scheduler::ordering::order;
-use crate::scheduler::planner::{Level, reprobes};
+use crate::scheduler::planner::{Level, ordered_pairs, reprobes};
 use crate::scheduler::status::{RUNS_OUTSIDE, awaits_maintenance};
 use crate::scheduler::survivors::{instances, may_have_survived};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Probes of all resources, node by node `[AC-9.1]`.
 pub(crate) fn probes(m: &mut Model) {
@@ -26,6 +26,8 @@ pub(crate) fn probes(m: &mut Model) {
     }
     let has_guests = m.strict.enabled && m.nodes.iter().any(|it| it.kind == NodeKind::Guest);
     let prerequisites = if has_guests { m.restarting_prerequisites() } else { BTreeMap::new() };
+    let pairs = if has_guests { ordered_pairs(m) } else { BTreeSet::new() };
+    let by_dependent = pairs.into_iter().map(|(first, then)| (then, first)).collect();
     let mut last_probes = Vec::new();
     for node in m.nodes_in_order() {
         if !m[node].online() {
@@ -44,14 +46,21 @@ pub(crate) fn probes(m: &mut Model) {
         }
         let guest = launcher(m, node).filter(|_| has_guests && m[node].kind == NodeKind::Guest);
         let is_needed = |r| prerequisites.get(&node).is_some_and(|all| all.contains(&(r, Level::Active)));
+        let earlier = guest.map(|guest| ordered_before(&by_dependent, m.top(guest))).unwrap_or_default();
         for top in m.top.clone() {
+            let stays_outside =
+                earlier.contains(&top) && m.leaves(top).into_iter().all(|r| m[r].assigned_node() != Some(node));
+            if stays_outside && m[top].kind() == Kind::Clone {
+                last_probes.extend(probe_cloned_prerequisite(m, top, node).into_iter().map(|r| (r, node)));
+                continue;
+            }
             let Some(guest) = guest.filter(|_| m[top].kind() < Kind::Clone && !is_never_probed(m, top, node)) else {
                 probe(m, top, node);
                 continue;
             };
             let is_beside = m[guest].parent == Some(top) && m[top].group().is_some_and(|group| group.colocated);
             for r in m.leaves(top) {
-                if !(is_beside || is_needed(r)) {
+                if !(is_beside || stays_outside || is_needed(r)) {
                     probe(m, r, node);
                 } else if runs_outside(m, r, node) {
                     probe_for_copy(m, r, node);
@@ -66,10 +75,25 @@ pub(crate) fn probes(m: &mut Model) {
     }
 }
 
-/// Whether a resource is active, and nothing says that it may be so in this guest.
+/// The top-level resources that one is ordered after, directly or not. Each pair has the dependent first.
+fn ordered_before(pairs: &BTreeSet<(ResourceIx, ResourceIx)>, top: ResourceIx) -> BTreeSet<ResourceIx> {
+    let (mut open, mut found) = (vec![top], BTreeSet::new());
+    while let Some(then) = open.pop() {
+        let own = pairs.range((then, ResourceIx::new(0))..).take_while(|it| it.0 == then);
+        open.extend(own.map(|it| it.1).filter(|&first| first != top && found.insert(first)));
+    }
+    found
+}
+
+/// Whether a resource or another of its instances is active, and nothing says that one may be so in this guest.
 fn runs_outside(m: &Model, r: ResourceIx, guest: NodeIx) -> bool {
     let has_lost_track = || histories(m, r, guest).any(|h| m[h].entries.is_empty());
-    !(m[r].active.is_empty() || m[r].active.contains(&guest) || has_lost_track())
+    let nodes: Vec<NodeIx> = if m[m.top(r)].kind() == Kind::Clone {
+        instances(m, r).flat_map(|it| m[it].active.iter().copied()).collect()
+    } else {
+        m[r].active.to_vec()
+    };
+    !(nodes.is_empty() || nodes.contains(&guest) || has_lost_track())
 }
 
 /// Looks in a guest for a second copy of a resource that belongs outside it, and whose agent may not work there. The
@@ -82,11 +106,31 @@ fn probe_for_copy(m: &mut Model, r: ResourceIx, guest: NodeIx) {
     }
 }
 
+/// The same for a clone. Returns the primitives that are probed in the guest although they do not run outside it.
+fn probe_cloned_prerequisite(m: &mut Model, clone: ResourceIx, guest: NodeIx) -> Vec<ResourceIx> {
+    let (leaves, mut others) = (m.leaves(clone), Vec::new());
+    let waits = !is_probed_at_once(m, guest) && leaves.first().is_some_and(|&r| runs_outside(m, r, guest));
+    if waits || !probe(m, clone, guest) {
+        return others;
+    }
+    for r in leaves {
+        for a in find_loose(m, r, ActionKey::of(Task::Monitor), Some(guest)) {
+            if runs_outside(m, r, guest) {
+                set_meta(m, a, RUNS_OUTSIDE, "true");
+            } else {
+                others.push(r);
+            }
+        }
+    }
+    others
+}
+
 /// If a member finds such a resource, that aborts the transition before the probe in the guest.
 fn probe_members_first(m: &mut Model, r: ResourceIx, guest: NodeIx) {
-    let probes = find_loose(m, r, ActionKey::of(Task::Monitor), None);
-    let Some(&last) = probes.iter().find(|&&a| m[a].node == Some(guest)) else { return };
-    for a in probes {
+    let key = ActionKey::of(Task::Monitor);
+    let Some(last) = find_loose(m, r, key, None).into_iter().find(|&a| m[a].node == Some(guest)) else { return };
+    let copies = if m[m.top(r)].kind() == Kind::Clone { instances(m, r).collect() } else { vec![r] };
+    for a in copies.into_iter().flat_map(|it| find_loose(m, it, key, None)).collect::<Vec<_>>() {
         if m[a].node.is_some_and(|node| !m[node].is_remote_type()) {
             m.relate(a, last, Kinds::ORDERED);
         }
