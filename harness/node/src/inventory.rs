@@ -17,6 +17,17 @@ use std::sync::Arc;
 const META: &str = "CRM_meta_";
 /// With a number, the name under which an entry keeps a parameter that a refresh has replaced, as `NAME=VALUE`.
 const FORMER: &str = "CRM_meta_former_parameter_";
+/// The meta-attributes by which an agent knows its instance, and the kind of its clone.
+const OF_INSTANCE: [&str; 8] = [
+    "clone",
+    "clone_max",
+    "clone_node_max",
+    "globally_unique",
+    "master_max",
+    "master_node_max",
+    "promoted_max",
+    "promoted_node_max",
+];
 /// The exit codes of a monitor for a promoted instance: running, failed and degraded.
 const PROMOTED: [i32; 3] = [8, 9, 191];
 /// Those for a running instance that is not promoted.
@@ -128,6 +139,20 @@ impl Definition {
         operation.agent = self.primitive(&operation.agent.id);
         operation.parameters.retain(|(name, _)| !is_parameter(name));
         operation.parameters.extend(self.parameters().map(|(name, value)| (name.clone(), value.clone())));
+    }
+
+    /// Gives an operation the meta-attributes of this instance, if it has no clone. The scheduler plans those for
+    /// surplus and deleted instances. An agent may reject them, or address another instance.
+    pub(crate) fn restore_instance(&self, operation: &mut Operation) {
+        if operation.meta("globally_unique").is_some() {
+            return;
+        }
+        for name in OF_INSTANCE.map(|it| format!("{META}{it}")) {
+            if let Some(value) = self.parameters.get(&name) {
+                operation.parameters.retain(|it| it.0 != name);
+                operation.parameters.push((name, value.clone()));
+            }
+        }
     }
 
     /// A probe that no plan has asked for.

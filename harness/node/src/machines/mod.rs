@@ -273,6 +273,10 @@ impl Machines {
             matches!(&*operation.task, "stop" | "demote" | "migrate_from") || operation.meta(POSTPONED).is_some();
         let entry =
             machine.inventory.entries().get(&*operation.resource).filter(|it| it.has_run && (is_probe || needs_entry));
+        // A probe under a name without a number may be that of a primitive which is no longer cloned.
+        if let Some(entry) = entry.filter(|_| needs_entry || operation.resource.contains(':')) {
+            entry.definition.restore_instance(operation);
+        }
         let earlier = entry.filter(|_| operation.task == "stop").and_then(|it| it.definition.before_refresh());
         match entry.filter(|it| !it.definition.is_same_service(&Definition::of(operation))) {
             Some(entry) if needs_entry => entry.definition.apply_to(operation),

@@ -162,7 +162,8 @@ fn add_of_resource(m: &Model, r: ResourceIx, out: &mut Attributes) {
             out.set("CRM_meta_globally_unique", flag(ResourceFlags::UNIQUE));
             out.set("CRM_meta_notify", flag(ResourceFlags::NOTIFY));
             let mut number = |name: &str, value: i32| out.set(name, &value.to_string());
-            number("CRM_meta_clone_max", clone.clone_max);
+            // An agent may reject 0, and so fail the probes and stops of the surplus instances.
+            number("CRM_meta_clone_max", if m.strict.enabled { clone.clone_max.max(1) } else { clone.clone_max });
             number("CRM_meta_clone_node_max", clone.clone_node_max);
             if m[r].is(ResourceFlags::PROMOTABLE) {
                 number("CRM_meta_promoted_max", clone.promoted_max);
