@@ -52,6 +52,7 @@ impl Transition {
     /// From now on it starts only the notifications that follow its actions, and asks for nothing at its end.
     pub(in crate::coordinator) fn supersede(&mut self) {
         (self.superseded, self.abort_priority, self.completion) = (true, INFINITY, Completion::Done);
+        self.needs_next_plan = false;
         self.hold_back_queued();
     }
 

@@ -163,6 +163,9 @@ pub struct Transition {
     /// The same for other probes.
     probe_priority: i32,
     completion: Completion,
+    /// Whether the planner asks for another plan. That does not override [`Completion::Wait`], which ends the attempts
+    /// at a fencing.
+    pub(in crate::coordinator) needs_next_plan: bool,
     reason: Option<String>,
     complete: bool,
     /// Whether a new plan may be executed before this one is complete ([CT-5.16]).
@@ -231,6 +234,7 @@ impl Transition {
             connection_priority: 0,
             probe_priority: 0,
             completion: Completion::Done,
+            needs_next_plan: false,
             reason: None,
             complete: false,
             superseded: false,
@@ -546,7 +550,10 @@ impl Transition {
     /// Takes the completion action, so that a second call returns `Done` ([CT-5.11]).
     pub fn take_completion(&mut self) -> Completion {
         self.reason = None;
-        std::mem::take(&mut self.completion)
+        match (std::mem::take(&mut self.completion), std::mem::take(&mut self.needs_next_plan)) {
+            (Completion::Done, true) => Completion::Restart,
+            (completion, _) => completion,
+        }
     }
 
     /// Asks for a shutdown at the end, as the DC's own `do_shutdown` does ([CT-5.6]).

@@ -16,7 +16,7 @@ pub(super) use failcounts::COUNT_TIMEOUT;
 pub(super) use transitions::{ActionRef, Advance, Transitions};
 
 use super::{ActionEnd, NodeId};
-use crate::coordinator::transition::{Completion, Transition};
+use crate::coordinator::transition::Transition;
 use crate::scheduler::graph::CompactGraph;
 use backoff::Repetitions;
 use calculation::Calculation;
@@ -148,9 +148,9 @@ impl Coordinating {
     /// Starts to execute the graph that was accepted last.
     pub(super) fn begin(&mut self, graph: CompactGraph, source: String) {
         debug_assert!(!self.calculation.is_awaited(), "a graph runs although a newer one is requested");
-        let completion = if graph.needs_next_plan { Completion::Restart } else { Completion::Done };
+        let needs_next_plan = graph.needs_next_plan;
         let mut transition = Transition::of(graph);
-        transition.complete_with(completion);
+        transition.needs_next_plan = needs_next_plan;
         self.transitions.begin(transition, source);
         self.pass_wanted = true;
     }
