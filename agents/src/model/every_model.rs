@@ -180,7 +180,7 @@ fn faults_can_be_injected_into_every_model() {
             Fault::Missing,
         ] {
             let mut s = Fixture::new();
-            s.world.cue(Cue::new(fault.clone()).node("n1").resource("r").action(action).times(1));
+            s.world.inject_fault(InjectedFault::new(fault.clone()).node("n1").resource("r").action(action).times(1));
             let call = call(1, &agent, action);
             let plan = s.world.start(s.now, "n1", &call, &mut s.rng);
             let end = plan.ends.map(|at| s.world.finish(at, "n1", call.run).expect("it runs").exit);

@@ -39,9 +39,8 @@ pub enum Fault {
 }
 
 /// An injected fault, and the runs that it applies to. A field that is `None` matches everything.
-#[doc(alias = "InjectedFault")]
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Cue {
+pub struct InjectedFault {
     /// On this node.
     pub node: Option<String>,
     /// Only for this resource or fence device.
@@ -58,7 +57,7 @@ pub struct Cue {
     pub fault: Fault,
 }
 
-impl Cue {
+impl InjectedFault {
     /// Every run misbehaves.
     pub fn new(fault: Fault) -> Self {
         Self { node: None, resource: None, action: None, from: Duration::ZERO, until: None, times: None, fault }
@@ -112,7 +111,7 @@ impl Cue {
 }
 
 /// Returns the first matching fault, and decrements its count.
-pub(super) fn take(faults: &mut Vec<Cue>, now: Duration, node: &str, call: &Call) -> Option<Fault> {
+pub(super) fn take(faults: &mut Vec<InjectedFault>, now: Duration, node: &str, call: &Call) -> Option<Fault> {
     let at = faults.iter().position(|injected| injected.matches(now, node, call))?;
     let injected = faults.get_mut(at)?;
     let fault = injected.fault.clone();

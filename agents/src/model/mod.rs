@@ -10,10 +10,10 @@
 //! 3. [`World::kill`] is SIGKILL, [`World::node_down`] a node that lost power.
 //!
 //! Every agent in [RA-10]..[RA-14] has a model. Any other OCF agent is modelled as a plain service with two roles.
-//! Inject faults with [`World::cue`].
+//! Inject faults with [`World::inject_fault`].
 //!
 //! ```
-//! use agents::model::{Cue, Fault, World};
+//! use agents::model::{Fault, InjectedFault, World};
 //! use agents::standard::{AgentName, Call, Exit, RunId};
 //! use core::time::Duration;
 //! use rand::SeedableRng;
@@ -54,7 +54,7 @@ mod storage;
 mod tests;
 
 pub use context::Effect;
-pub use fault::{Cue, Fault};
+pub use fault::{Fault, InjectedFault};
 pub use state::{Conflict, Instance, Role};
 
 use crate::executor::KillScope;
@@ -96,7 +96,7 @@ struct Running {
 #[derive(Clone, Debug)]
 pub struct World {
     state: State,
-    faults: Vec<Cue>,
+    faults: Vec<InjectedFault>,
     running: BTreeMap<(String, RunId), Running>,
     /// By the agent's full name.
     metadata: BTreeMap<String, String>,
@@ -160,14 +160,12 @@ impl World {
     }
 
     /// Injects a fault into matching runs that start from now on.
-    #[doc(alias = "inject_fault")]
-    pub fn cue(&mut self, cue: Cue) {
-        self.faults.push(cue);
+    pub fn inject_fault(&mut self, fault: InjectedFault) {
+        self.faults.push(fault);
     }
 
     /// Removes all injected faults.
-    #[doc(alias = "clear_faults")]
-    pub fn clear_cues(&mut self) {
+    pub fn clear_faults(&mut self) {
         self.faults.clear();
     }
 
@@ -268,8 +266,7 @@ impl World {
     }
 
     /// Takes the first injected fault that matches a run whose agent has no model here.
-    #[doc(alias = "take_fault")]
-    pub fn take_cue(&mut self, now: Duration, node: &str, call: &Call) -> Option<Fault> {
+    pub fn take_fault(&mut self, now: Duration, node: &str, call: &Call) -> Option<Fault> {
         fault::take(&mut self.faults, now, node, call)
     }
 

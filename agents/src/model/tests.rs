@@ -312,16 +312,16 @@ fn units_and_init_scripts() {
 fn injected_faults_apply_only_as_often_as_requested() {
     let mut s = Fixture::new();
     let agent = "ocf:pacemaker:Dummy";
-    s.world.cue(Cue::new(Fault::Exit { code: 5, reason: None }).node("n1").action("start").times(1));
+    s.world.inject_fault(InjectedFault::new(Fault::Exit { code: 5, reason: None }).node("n1").action("start").times(1));
     assert_eq!((s.rc("n2", agent, "start", &[]), s.rc("n1", agent, "start", &[])), (0, 5));
     assert_eq!(s.rc("n1", agent, "monitor", &[]), 7, "it did nothing");
     assert_eq!(s.rc("n1", agent, "start", &[]), 0);
-    s.world.cue(Cue::new(Fault::Lie { code: 0 }).action("monitor").resource("r"));
+    s.world.inject_fault(InjectedFault::new(Fault::Lie { code: 0 }).action("monitor").resource("r"));
     assert!(s.world.fail_instance(s.now, "n1", "r"));
     assert_eq!(s.rc("n1", agent, "monitor", &[]), 0, "a lie");
-    s.world.clear_cues();
+    s.world.clear_faults();
     assert_eq!(s.rc("n1", agent, "monitor", &[]), 7);
-    s.world.cue(Cue::new(Fault::Stuck));
+    s.world.inject_fault(InjectedFault::new(Fault::Stuck));
     let call = Call {
         run: RunId(999),
         resource: "r".into(),

@@ -156,7 +156,7 @@ impl Simulation {
     /// Starts a run of an agent, unless a fault replaces it.
     pub(crate) fn own_run(&mut self, at: NodeIx, call: Call) {
         let name = self.hosts[at].name.clone();
-        let fault = self.world.take_cue(self.now, &name, &call);
+        let fault = self.world.take_fault(self.now, &name, &call);
         let soon = Duration::from_micros(self.rng.random_range(50..5_000));
         let (run, mut lie) = (call.run, None);
         let what = match fault {

@@ -4,7 +4,7 @@
 use super::durability::Mark;
 use crate::Simulation;
 use crate::scenario::Script;
-use agents::model::{Cue, Fault, Role};
+use agents::model::{Fault, InjectedFault, Role};
 use agents::standard::Call;
 use std::time::Duration;
 
@@ -124,7 +124,7 @@ fn an_outage_is_found_if_the_service_could_run() {
         ("agent switch reboot hangs", false),
     ] {
         let mut simulation = cluster("Dummy", &format!("outages fail\nat 41s {event}\nat 45s crash n1"));
-        simulation.world.cue(Cue::new(Fault::Hang).action("reboot"));
+        simulation.world.inject_fault(InjectedFault::new(Fault::Hang).action("reboot"));
         let expected = if could_run { "18: app is not started for 90 s, although it could be" } else { "" };
         assert_eq!(finding(&mut simulation, 150), expected, "{event}");
     }

@@ -4,7 +4,7 @@
 //! services, between services and scheduler, and between services and agents.
 
 use crate::Bug;
-use agents::model::{Cue, Fault};
+use agents::model::{Fault, InjectedFault};
 use agents::standard::{Call, Exit, RunId, Standard};
 use bytes::Bytes;
 use cib_core::rules::is_true;
@@ -136,7 +136,7 @@ impl Tampering {
     }
 
     /// The node runs an agent. Returns a result if the agent is to end at once without doing anything.
-    pub(crate) fn run_begins(&mut self, call: &Call) -> Option<Cue> {
+    pub(crate) fn run_begins(&mut self, call: &Call) -> Option<InjectedFault> {
         let is_switch = call.agent.standard == Standard::Stonith;
         let is_hit = match self.bug {
             Bug::ForgetFailures => call.interval_ms > 0,
@@ -147,8 +147,10 @@ impl Tampering {
             self.runs.insert(call.run);
         }
         let cuts = is_switch && matches!(call.action.as_str(), "off" | "reboot");
-        let lies =
-            Cue::new(Fault::Exit { code: 0, reason: None }).resource(&call.resource).action(&call.action).times(1);
+        let lies = InjectedFault::new(Fault::Exit { code: 0, reason: None })
+            .resource(&call.resource)
+            .action(&call.action)
+            .times(1);
         (self.bug == Bug::RecoverUnfenced && cuts).then_some(lies)
     }
 

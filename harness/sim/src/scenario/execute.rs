@@ -6,7 +6,7 @@ use crate::world::driver::Input;
 use crate::world::host::Power;
 use crate::world::supervision::ProcessEvent;
 use crate::{BuildError, Kind, Network, NodeIx, SimEvent, Simulation};
-use agents::model::{Cue, Fault};
+use agents::model::{Fault, InjectedFault};
 use harness_node::Request;
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -79,7 +79,7 @@ impl Simulation {
             }
             Step::Relocate(resource, name) => self.on_node(&name, &text, |s, at| s.relocate(&resource, at)),
             Step::Uninstall(resource, name) => {
-                self.world.cue(Cue::new(Fault::Missing).resource(&resource).node(&name));
+                self.world.inject_fault(InjectedFault::new(Fault::Missing).resource(&resource).node(&name));
                 self.note(None, Kind::Fault, text);
             }
             Step::Cib(edit) => self.edit_cib(&edit),
@@ -169,10 +169,16 @@ impl Simulation {
                 self.watch_resources();
             }
             Event::Agent { resource, action, fault, node, times } => {
-                self.world.cue(Cue { resource: Some(resource), action, node, times, ..Cue::new(agent_fault(fault)) });
+                self.world.inject_fault(InjectedFault {
+                    resource: Some(resource),
+                    action,
+                    node,
+                    times,
+                    ..InjectedFault::new(agent_fault(fault))
+                });
                 self.note(None, Kind::Fault, text);
             }
-            Event::AgentsWell => self.world.clear_cues(),
+            Event::AgentsWell => self.world.clear_faults(),
         }
     }
 

@@ -167,7 +167,7 @@ impl Simulation {
         self.node_runs_agent(at, &call);
         let lie = self.hosts[at].tampering.as_mut().and_then(|t| t.run_begins(&call));
         let at_once = lie.as_ref().map(|_| self.now);
-        lie.into_iter().for_each(|cue| self.world.cue(cue));
+        lie.into_iter().for_each(|fault| self.world.inject_fault(fault));
         let mut plan = self.world.start(self.now, &name, &call, &mut self.rng);
         plan.ends = at_once.or(plan.ends);
         self.run_begins(&name, &call, plan.ends);
