@@ -99,13 +99,13 @@ impl Network {
 // them -------------------------------------------------------------------------------------------------
 
 /// A line of a member: member, event, time, and further text.
-type Said = (usize, String, Duration, String);
+type Report = (usize, String, Duration, String);
 
 struct Members {
     network: Network,
     processes: BTreeMap<usize, Child>,
-    say: Sender<Said>,
-    said: Receiver<Said>,
+    say: Sender<Report>,
+    said: Receiver<Report>,
     /// Which members see all three, and which one works.
     whole: [bool; 3],
     holder: Option<usize>,
@@ -138,7 +138,7 @@ impl Members {
         self.processes.insert(who, process);
     }
 
-    fn next(&mut self) -> Said {
+    fn next(&mut self) -> Report {
         let said = self.said.recv_timeout(Duration::from_secs(60)).expect("something happens within a minute");
         let (who, what, _, more) = &said;
         match what.as_str() {

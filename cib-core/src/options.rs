@@ -114,8 +114,7 @@ pub enum Reader {
 /// The category of an option in listings.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
-#[doc(alias = "category")]
-pub enum Standing {
+pub enum Category {
     /// For everybody.
     Plain,
     /// The cluster sets the option itself.
@@ -141,7 +140,7 @@ pub struct ClusterOption {
     /// The component that reads the option.
     pub reader: Reader,
     /// Who should use the option.
-    pub standing: Standing,
+    pub category: Category,
     /// The first release, or line of releases, of Pacemaker that has the name, if there are older ones in use without
     /// it.
     pub since: Option<&'static str>,
@@ -185,19 +184,19 @@ const fn option(
     kind: Kind,
     default: &'static str,
     reader: Reader,
-    standing: Standing,
+    category: Category,
     about: &'static str,
 ) -> ClusterOption {
     let default = if default.is_empty() { None } else { Some(default) };
-    ClusterOption { name, older_name: None, kind, default, reader, standing, since: None, about, is_extension: false }
+    ClusterOption { name, older_name: None, kind, default, reader, category, since: None, about, is_extension: false }
 }
 
+use Category::{Advanced, Deprecated, Generated, Plain};
 use Kind::{
     Boolean, Duration, Either, Exactly, Integer, Interval, Number, OneOf, Percentage, Positive, Score, Text, Timeout,
     Version, Wait,
 };
 use Reader::{Cib, Controller, Nobody, Scheduler};
-use Standing::{Advanced, Deprecated, Generated, Plain};
 
 /// All options of a cluster, in the order in which they are listed and checked.
 #[rustfmt::skip]

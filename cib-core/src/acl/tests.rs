@@ -29,7 +29,7 @@ fn accessible(cib: &Cib, user: &str, groups: &[&str]) -> Vec<&'static str> {
     let groups: Vec<String> = groups.iter().map(|&it| it.to_owned()).collect();
     let is_accessible = |id: &&str| {
         let request = Request { groups: groups.clone(), ..deletion(id, user) };
-        let reads = cib.look(&Request { operation: Operation::Query, ..request.clone() }).result.is_ok();
+        let reads = cib.query(&Request { operation: Operation::Query, ..request.clone() }).result.is_ok();
         let deletes = cib.refusal(&request).is_none() && cib.clone().perform(&request, Holder::Member).result.is_ok();
         assert_eq!(reads, deletes, "{id}");
         assert_eq!(reads, cib.clone().perform(&request, Holder::File).result.is_ok(), "{id}");

@@ -130,9 +130,8 @@ impl Cib {
     }
 
     /// Answers a read-only query, as [`perform`](Self::perform) does. Other requests fail with [`Code::Eopnotsupp`].
-    #[doc(alias = "query")]
-    pub fn look(&self, request: &Request) -> Outcome {
-        perform::look(&self.doc, request)
+    pub fn query(&self, request: &Request) -> Outcome {
+        perform::read_only(&self.doc, request)
     }
 
     /// Why a member must not pass a user's write on to the copies, which skip ACLs that they cannot understand

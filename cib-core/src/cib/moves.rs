@@ -9,8 +9,7 @@ use crate::xml::{Document, XmlNode};
 /// A request to move or ban a resource, which becomes a location constraint.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
-#[doc(alias = "move")]
-pub struct Order<'a> {
+pub struct MoveRequest<'a> {
     /// The resource, as the administrator has named it.
     pub resource: &'a str,
     /// The node.
@@ -23,46 +22,46 @@ pub struct Order<'a> {
     pub end: Option<&'a str>,
 }
 
-impl<'a> Order<'a> {
+impl<'a> MoveRequest<'a> {
     /// Prefers this node for the resource.
     #[must_use]
     pub fn prefer(resource: &'a str, node: &'a str) -> Self {
-        Order { resource, node, ban: false, promoted: false, end: None }
+        MoveRequest { resource, node, ban: false, promoted: false, end: None }
     }
 
     /// Bans the resource from this node.
     #[must_use]
     pub fn ban(resource: &'a str, node: &'a str) -> Self {
-        Order { ban: true, ..Order::prefer(resource, node) }
+        MoveRequest { ban: true, ..MoveRequest::prefer(resource, node) }
     }
 
     /// Sets the expiry date, if any.
     #[must_use]
     pub fn until(self, end: Option<&'a str>) -> Self {
-        Order { end, ..self }
+        MoveRequest { end, ..self }
     }
 
     /// Sets whether it applies only to the promoted role.
     #[must_use]
     pub fn of_promoted(self, promoted: bool) -> Self {
-        Order { promoted, ..self }
+        MoveRequest { promoted, ..self }
     }
 
     /// The id of its constraint.
     #[must_use]
     pub fn id(&self) -> String {
-        let Order { resource, node, .. } = self;
+        let MoveRequest { resource, node, .. } = self;
         let id = if self.ban { format!("cli-ban-{resource}-on-{node}") } else { format!("cli-prefer-{resource}") };
         crate::xml::sanitize_id(&id)
     }
 
-    /// The ids of the earlier orders that this one replaces: one of the same kind, and a ban from its node.
+    /// The ids of the earlier requests that this one replaces: one of the same kind, and a ban from its node.
     #[must_use]
     pub fn replaces(&self) -> [String; 2] {
-        [self.id(), Order::ban(self.resource, self.node).id()]
+        [self.id(), MoveRequest::ban(self.resource, self.node).id()]
     }
 
-    /// Writes its constraint into a CIB, instead of those that it [`replaces`](Order::replaces) [TR-7.1].
+    /// Writes its constraint into a CIB, instead of those that it [`replaces`](MoveRequest::replaces) [TR-7.1].
     pub fn give(&self, cib: &mut Document) {
         remove(cib, &self.replaces());
         let (id, name) = (self.id(), self.resource);
@@ -142,7 +141,7 @@ impl fmt::Display for NoSourceNode {
 }
 
 /// The moves and bans in a CIB.
-pub fn given(cib: &Document) -> impl Iterator<Item = Order<'_>> {
+pub fn given(cib: &Document) -> impl Iterator<Item = MoveRequest<'_>> {
     locations(cib).filter_map(|constraint| {
         let parts = || cib.children_named(constraint, "rule").flat_map(|rule| cib.children(rule));
         let by_rule = || cib.attr(parts().find(|&part| cib.attr(part, "attribute") == Some("#uname"))?, "value");
@@ -150,8 +149,8 @@ pub fn given(cib: &Document) -> impl Iterator<Item = Order<'_>> {
         let banned = id.strip_prefix(&format!("cli-ban-{resource}-on-"));
         let named = cib.attr(constraint, "node").or_else(by_rule);
         // The id lacks some characters of a name, such as the colons of an address.
-        let exact = named.filter(|node| Order::ban(resource, node).id() == id);
-        let order = Order {
+        let exact = named.filter(|node| MoveRequest::ban(resource, node).id() == id);
+        let request = MoveRequest {
             resource,
             node: exact.or(banned).or(named).unwrap_or_default(),
             ban: banned.is_some(),
@@ -160,25 +159,25 @@ pub fn given(cib: &Document) -> impl Iterator<Item = Order<'_>> {
                 .filter(|&part| cib.id(part).is_some_and(|id| id.contains("-lifetime")))
                 .find_map(|date| cib.attr(date, "end")),
         };
-        (order.id() == id).then_some(order)
+        (request.id() == id).then_some(request)
     })
 }
 
 /// The moves and bans that expired before `now` [TR-7.8].
-pub fn expired<'d>(cib: &'d Document, now: &DateTime) -> Vec<Order<'d>> {
+pub fn expired<'d>(cib: &'d Document, now: &DateTime) -> Vec<MoveRequest<'d>> {
     given(cib)
-        .filter(|order| order.end.is_some_and(|end| DateTime::parse(end, now).is_ok_and(|end| end < *now)))
+        .filter(|request| request.end.is_some_and(|end| DateTime::parse(end, now).is_ok_and(|end| end < *now)))
         .collect()
 }
 
-/// The ids of the constraints that undoing the orders for a resource removes: those for one node, or all [TR-7.7]. The
+/// The ids of the constraints that undoing the moves of a resource removes: those for one node, or all [TR-7.7]. The
 /// ids decide, because a constraint keeps its id when its resource is put into a group or clone.
 #[must_use]
 pub fn to_clear(cib: &Document, resource: &str, node: Option<&str>) -> Vec<String> {
-    let (prefer, ban) = (Order::prefer(resource, "").id(), Order::ban(resource, "").id());
-    let orders: Vec<Order<'_>> = given(cib).collect();
-    let is_meant = |id: &&str| match (orders.iter().find(|order| order.id() == *id), node) {
-        (Some(order), _) => order.resource == resource && node.is_none_or(|node| node == order.node),
+    let (prefer, ban) = (MoveRequest::prefer(resource, "").id(), MoveRequest::ban(resource, "").id());
+    let requests: Vec<MoveRequest<'_>> = given(cib).collect();
+    let is_meant = |id: &&str| match (requests.iter().find(|request| request.id() == *id), node) {
+        (Some(request), _) => request.resource == resource && node.is_none_or(|node| node == request.node),
         (None, Some(node)) => id.strip_prefix(&ban) == Some(node),
         (None, None) => true,
     };
@@ -203,18 +202,18 @@ mod tests {
     use crate::cib::empty;
     use crate::xml::Style;
 
-    fn written(order: &Order<'_>) -> String {
+    fn written(request: &MoveRequest<'_>) -> String {
         let mut cib = empty(None, 1);
-        order.give(&mut cib);
+        request.give(&mut cib);
         cib.write_node(locations(&cib).next().unwrap(), Style::PacemakerCompact)
     }
 
     #[test]
     fn orders_become_constraints() {
-        let order = Order { resource: "web", node: "n1", ban: true, promoted: false, end: None };
+        let request = MoveRequest { resource: "web", node: "n1", ban: true, promoted: false, end: None };
         let ban = r#"<rsc_location id="cli-ban-web-on-n1" rsc="web" role="Started" node="n1" score="-INFINITY"/>"#;
-        assert_eq!(written(&order), ban);
-        let prefer = Order { ban: false, promoted: true, end: Some("2030-01-01 00:00:00Z"), ..order };
+        assert_eq!(written(&request), ban);
+        let prefer = MoveRequest { ban: false, promoted: true, end: Some("2030-01-01 00:00:00Z"), ..request };
         let prefer = written(&prefer);
         assert!(prefer.starts_with(concat!(
             r#"<rsc_location id="cli-prefer-web" rsc="web" role="Promoted">"#,
@@ -228,15 +227,15 @@ mod tests {
     #[test]
     fn orders_of_a_node_are_found_again() {
         let mut cib = empty(None, 1);
-        Order::ban("web", "n1").give(&mut cib);
-        Order::ban("web", "n1").until(Some("2001-01-01")).give(&mut cib);
-        Order::prefer("web", "n2").until(Some("2001-01-01 00:00:00Z")).give(&mut cib);
-        Order::ban("web", "n2").give(&mut cib);
-        Order::ban("web-on-call", "n2").give(&mut cib);
+        MoveRequest::ban("web", "n1").give(&mut cib);
+        MoveRequest::ban("web", "n1").until(Some("2001-01-01")).give(&mut cib);
+        MoveRequest::prefer("web", "n2").until(Some("2001-01-01 00:00:00Z")).give(&mut cib);
+        MoveRequest::ban("web", "n2").give(&mut cib);
+        MoveRequest::ban("web-on-call", "n2").give(&mut cib);
         assert_eq!(to_clear(&cib, "web", Some("n1")), ["cli-ban-web-on-n1"]);
         assert_eq!(to_clear(&cib, "web", Some("n2")), ["cli-prefer-web", "cli-ban-web-on-n2"]);
         assert_eq!(to_clear(&cib, "web", None).len(), 3);
         let over = expired(&cib, &DateTime::from_epoch(1_700_000_000, 0));
-        assert_eq!(over.iter().map(Order::id).collect::<Vec<_>>(), ["cli-ban-web-on-n1", "cli-prefer-web"]);
+        assert_eq!(over.iter().map(MoveRequest::id).collect::<Vec<_>>(), ["cli-ban-web-on-n1", "cli-prefer-web"]);
     }
 }

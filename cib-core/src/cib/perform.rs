@@ -68,7 +68,7 @@ impl Outcome {
 pub(super) fn perform(cib: &mut Cib, request: &Request, holder: Holder, scope: PatchScope) -> Outcome {
     let Cib { doc, valid, index, version, digest, peer_digest, summed } = cib;
     if !request.operation.modifies() {
-        return look(doc, request);
+        return read_only(doc, request);
     }
     version.take();
     digest.take();
@@ -97,7 +97,7 @@ pub(super) fn perform(cib: &mut Cib, request: &Request, holder: Holder, scope: P
     }
 }
 
-pub(super) fn look(doc: &Document, request: &Request) -> Outcome {
+pub(super) fn read_only(doc: &Document, request: &Request) -> Outcome {
     let result = match request.operation {
         Operation::Query => match Acl::for_user(doc, request.user.as_deref(), &request.groups) {
             None => query::query(doc, request).map(Some),

@@ -70,8 +70,7 @@ pub fn settle(before: &Document, after: &mut Document) -> Vec<String> {
 /// The transient settings that were removed between `before` and `after`, by node and name. In a running cluster they
 /// must also be deleted from the attribute manager.
 #[must_use]
-#[doc(alias = "removed")]
-pub fn lapsed(before: &Document, after: &Document) -> Vec<(String, &'static str)> {
+pub fn removed(before: &Document, after: &Document) -> Vec<(String, &'static str)> {
     let nodes = states(after).filter_map(|state| Some((after.id(state)?, after.attr(state, "uname")?)));
     let all = nodes.flat_map(|(id, node)| OF_NODES.map(|name| (id, node, name)));
     let gone =

@@ -31,7 +31,7 @@ mod text;
 mod working;
 
 pub use command::nodes::node_name;
-pub use command::{Answers, Children, Circumstances, Outcome, Said, command};
+pub use command::{Answers, Children, CommandContext, CommandOutput, Outcome, command};
 pub use dialect::{AgentAction, AgentMetaData, AgentParameter, Agents, Dialect, NoAgents};
 pub use keyword::Keyword;
 pub use message::{CrmError, Level, Message, Syntax};

@@ -29,8 +29,7 @@ impl Line {
 
     /// The byte offset of a trailing comment. Tutorials have them after commands.
     #[must_use]
-    #[doc(alias = "comment")]
-    pub fn remark(&self) -> Option<usize> {
+    pub fn comment_offset(&self) -> Option<usize> {
         let kept = without_trailing_comment(&self.text, &mut None);
         (!self.is_comment() && kept.len() < self.text.len()).then_some(kept.len())
     }
@@ -275,8 +274,8 @@ mod tests {
         ];
         assert_eq!(texts, expected);
         assert_eq!(file_lines(text)[5].place(8), (9, 3));
-        assert_eq!(Line::typed("verify   # is it right?").remark(), Some(6));
-        assert_eq!(Line::typed("location l p rule 5: #uname is a").remark(), None);
+        assert_eq!(Line::typed("verify   # is it right?").comment_offset(), Some(6));
+        assert_eq!(Line::typed("location l p rule 5: #uname is a").comment_offset(), None);
     }
 
     #[test]

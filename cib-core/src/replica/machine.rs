@@ -253,8 +253,7 @@ impl Replica {
     }
 
     /// Reports a write failure. The next write reuses the backup slot, so that a full disk destroys only one backup.
-    #[doc(alias = "write failure")]
-    pub fn handle_unstored(&mut self) {
+    pub fn handle_write_failure(&mut self) {
         self.next_backup = self.last_backup;
     }
 
@@ -297,8 +296,7 @@ impl Replica {
     /// From here on, requests that need quorum are neither applied nor refused, because the sender, or another member
     /// that knew that all have the request, may have applied and acknowledged it. They are held until a membership with
     /// quorum decides. New requests that need quorum wait until it is known whether there is any.
-    #[doc(alias = "transitional configuration")]
-    pub fn handle_parting(&mut self, _now: Duration, quorate: bool) {
+    pub fn handle_transitional(&mut self, _now: Duration, quorate: bool) {
         self.quorate = quorate;
         self.transitional = true;
         self.withdrawals.committed.clear();
@@ -326,7 +324,7 @@ impl Replica {
                 self.send(number, request);
             }
             Ok(request) => {
-                let outcome = self.cib.look(&request);
+                let outcome = self.cib.query(&request);
                 self.outputs.push_back(Output::Reply { id, result: outcome.result, output: outcome.output });
             }
         }

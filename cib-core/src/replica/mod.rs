@@ -12,7 +12,7 @@
 //! - It tells the driver what to write to disk, so that an acknowledged change survives a crash at any point. If
 //!   changes of the configuration need quorum ([`Config::quorum_for_configuration`]), one is acknowledged only when all
 //!   current members have it on disk, so that every later majority has it. Members that cannot store say so, and are
-//!   not waited for ([`Replica::handle_unable`]). The same holds for the
+//!   not waited for ([`Replica::handle_storage_failures`]). The same holds for the
 //!   [withdrawal of a ticket](Replica::withdraws_ticket).
 //!
 //! It does no I/O, reads no clock and does not order messages. The driver provides
@@ -21,8 +21,8 @@
 //!   outlive their sender, its delivery must be *safe*: nobody gets a message before everybody has it. Calls of
 //!   [`handle_peers`] have the same place in that order for all members that stay together. If the channel still
 //!   delivers messages of a membership when some members are gone already, the driver calls
-//!   [`handle_parting`](Replica::handle_parting) first: such changes are held, and sent again in the next membership
-//!   with quorum;
+//!   [`handle_transitional`](Replica::handle_transitional) first: such changes are held, and sent again in the next
+//!   membership with quorum;
 //! - a directory, in which it executes [`Output::Persist`] steps **in order**: an [`Output::Reply`] or an
 //!   [`Output::Broadcast`] that follows them must not be sent before they are done.
 //!

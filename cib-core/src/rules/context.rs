@@ -99,7 +99,7 @@ impl<'a> Context<'a> {
     }
 }
 
-/// How serious a remark on the configuration is.
+/// How serious a diagnostic is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Severity {
     /// A config warning.
@@ -110,22 +110,21 @@ pub enum Severity {
 
 /// A diagnostic about the configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(alias = "diagnostic")]
-pub struct Remark {
+pub struct Diagnostic {
     /// The severity.
     pub severity: Severity,
-    /// The remark's text.
+    /// The text.
     pub text: String,
 }
 
-/// The collected results of evaluations: the earliest next change, and remarks. One value can be used for many
+/// The collected results of evaluations: the earliest next change, and diagnostics. One value can be used for many
 /// evaluations.
 #[derive(Clone, Debug, Default)]
 pub struct Evaluation {
     /// The earliest time after "now" at which a date expression that was looked at may change [IN-6.6].
     pub next_change: Option<DateTime>,
-    /// Remarks in the order of evaluation.
-    pub remarks: Vec<Remark>,
+    /// Diagnostics in the order of evaluation.
+    pub diagnostics: Vec<Diagnostic>,
 }
 
 impl Evaluation {
@@ -137,10 +136,10 @@ impl Evaluation {
     }
 
     pub(super) fn error(&mut self, text: String) {
-        self.remarks.push(Remark { severity: Severity::Error, text });
+        self.diagnostics.push(Diagnostic { severity: Severity::Error, text });
     }
 
     pub(super) fn warning(&mut self, text: String) {
-        self.remarks.push(Remark { severity: Severity::Warning, text });
+        self.diagnostics.push(Diagnostic { severity: Severity::Warning, text });
     }
 }

@@ -38,7 +38,7 @@ mod value;
 mod tests;
 
 pub use check::{CheckError, Effect};
-pub use context::{Context, Evaluation, OperationKind, Remark, ResourceKind, Severity, Values};
+pub use context::{Context, Diagnostic, Evaluation, OperationKind, ResourceKind, Severity, Values};
 pub use date::{DateError, DateStyle, DateTime};
 pub use date_expression::next_change_of_spec;
 pub use duration::{DurationError, IsoDuration};

@@ -27,8 +27,8 @@ fn evaluate(op: &str, conditions: &str) -> (bool, Option<String>, Vec<String>) {
     context.matches = &matches;
     let mut evaluation = Evaluation::default();
     let passes = Rules::new(&doc).evaluate(doc.root(), &context, &mut evaluation);
-    let remarks = evaluation.remarks.into_iter().map(|remark| remark.text).collect();
-    (passes, evaluation.next_change.map(|change| change.to_string()), remarks)
+    let diagnostics = evaluation.diagnostics.into_iter().map(|diagnostic| diagnostic.text).collect();
+    (passes, evaluation.next_change.map(|change| change.to_string()), diagnostics)
 }
 
 fn passes(conditions: &str) -> bool {
@@ -69,9 +69,9 @@ fn combinations_stop_early() {
     assert_eq!(evaluate("and", &format!("{no}{soon}")), (false, None, vec![]));
     assert_eq!(evaluate("and", &format!("{yes}{soon}")), (true, Some("2020-07-01 00:00:00Z".to_owned()), vec![]));
     assert!(!evaluate("xor", yes).0);
-    let (passes, _, remarks) = evaluate("and", "");
+    let (passes, _, diagnostics) = evaluate("and", "");
     assert!(passes);
-    assert_eq!(remarks, ["Ignoring rule r because it contains no conditions"]);
+    assert_eq!(diagnostics, ["Ignoring rule r because it contains no conditions"]);
     assert!(passes_nested());
 }
 
@@ -128,7 +128,7 @@ fn references_lead_to_one_element_of_the_name() {
     for rule in doc.children_named(doc.root(), "rule") {
         let mut evaluation = Evaluation::default();
         assert!(!rules.evaluate(rule, &Context::at(date(NOW)), &mut evaluation));
-        assert_eq!(evaluation.remarks.len(), 1);
+        assert_eq!(evaluation.diagnostics.len(), 1);
     }
 }
 

@@ -1,6 +1,6 @@
 //! A member's own setting overrides the maintenance of its group [SH-12.1].
 
-use cib_core::crmsh::{Circumstances, command, configure};
+use cib_core::crmsh::{CommandContext, command, configure};
 
 #[test]
 fn a_member_that_stays_managed_is_named() {
@@ -12,9 +12,9 @@ fn a_member_that_stays_managed_is_named() {
     ] {
         let mut cib = cib_core::cib::empty(Some("pacemaker-3.9"), 1);
         configure(&mut cib, &format!("primitive a Dummy meta {own}\nprimitive b Dummy\ngroup g a b")).unwrap();
-        let outcome = command(&mut cib, words, &mut Circumstances::default()).unwrap();
-        let said: String = outcome.said.iter().map(ToString::to_string).collect();
+        let outcome = command(&mut cib, words, &mut CommandContext::default()).unwrap();
+        let output: String = outcome.output.iter().map(ToString::to_string).collect();
         assert!(outcome.done);
-        assert_eq!((said.contains("a stays managed"), said.contains("b stays")), (warns, false), "{own}: {said}");
+        assert_eq!((output.contains("a stays managed"), output.contains("b stays")), (warns, false), "{own}: {output}");
     }
 }

@@ -155,7 +155,7 @@ impl PartialDelivery {
     fn part(&mut self, members: &[u32]) {
         for &m in members {
             let replica = self.cluster.replica(m);
-            replica.handle_parting(NOW, false);
+            replica.handle_transitional(NOW, false);
             replica.handle_message(NOW, MemberId(1), &self.change).unwrap();
         }
     }
@@ -260,7 +260,7 @@ fn an_own_change_is_answered_when_quorum_is_lost() {
     torn.cluster.bump(2, 2);
     let (from, change) = torn.cluster.channel[0].pending.pop_front().unwrap();
     let replica = torn.cluster.replica(2);
-    replica.handle_parting(NOW, false);
+    replica.handle_transitional(NOW, false);
     replica.handle_message(NOW, MemberId(from), &change).unwrap();
     torn.cluster.drain();
     assert_eq!(torn.cluster.replies, [], "nobody knows yet");
@@ -277,7 +277,7 @@ fn requests_wait_during_a_transitional_configuration() {
         // One request is in flight when the membership ends, the other comes a moment later.
         cluster.bump(3, 1);
         for m in [2, 3] {
-            cluster.replica(m).handle_parting(NOW, false);
+            cluster.replica(m).handle_transitional(NOW, false);
         }
         cluster.bump(2, 2);
         assert_eq!(cluster.replies, [], "nobody knows yet");
@@ -327,7 +327,7 @@ fn a_majority_suffices_after_the_confirmation_timeout() {
         [(Some(3), None, true), (Some(3), Some(MemberId(1)), false), (Some(4), None, false), (None, None, false)]
     {
         let PartialDelivery { mut cluster, change } = PartialDelivery::new();
-        cluster.replica(1).handle_unable(NOW, failed_disk.as_slice());
+        cluster.replica(1).handle_storage_failures(NOW, failed_disk.as_slice());
         cluster.replica(1).set_voters(voters);
         for m in [2, 3] {
             cluster.handle_message(m, 1, &change);
@@ -356,7 +356,7 @@ fn nobody_waits_for_the_disk_of_a_member_that_cannot_store() {
     assert_eq!(cluster.replies, []);
     let unable = |cluster: &mut Cluster, members: &[u32]| {
         let members: Vec<MemberId> = members.iter().copied().map(MemberId).collect();
-        cluster.replica(1).handle_unable(NOW, &members);
+        cluster.replica(1).handle_storage_failures(NOW, &members);
         cluster.drain();
     };
     unable(&mut cluster, &[3]);
@@ -488,7 +488,7 @@ fn a_full_disk_costs_one_backup_however_often_it_is_tried() {
             }
         }
         if !stored {
-            replica.handle_unstored();
+            replica.handle_write_failure();
         }
     }
     let before = backups.len() - 5;

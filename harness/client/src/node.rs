@@ -294,7 +294,7 @@ impl NodeClient {
             result = send(&before)?.or_else(|code| if code == Code::CibSave { Err(code) } else { result });
         }
         for (node, name) in
-            settings::lapsed(before, after).into_iter().filter(|_| matches!(result, Ok(()) | Err(Code::CibSave)))
+            settings::removed(before, after).into_iter().filter(|_| matches!(result, Ok(()) | Err(Code::CibSave)))
         {
             self.update(Update::new(name, None, &node), None)?;
         }

@@ -6,8 +6,8 @@ use super::texts::{self, t};
 use agents::process::Places;
 use cib_core::cib::pairs;
 use cib_core::crmsh::{
-    Agents, Checked, Children, Circumstances, Configuration, Keyword, Level, Line, Message, Object, Preferences,
-    Running, Said, Strictness, command, logical_lines,
+    Agents, Checked, Children, CommandContext, CommandOutput, Configuration, Keyword, Level, Line, Message, Object,
+    Preferences, Running, Strictness, command, logical_lines,
 };
 use cib_core::options::cluster_option;
 use cib_core::quoting;
@@ -176,9 +176,9 @@ impl Draft {
     pub(super) fn halted(&self, cib: &Document) -> Document {
         let mut halted = cib.clone();
         for id in &self.halts {
-            let mut circumstances = Circumstances::default();
-            circumstances.children = Children::Always;
-            command(&mut halted, &["resource", "stop", id], &mut circumstances);
+            let mut context = CommandContext::default();
+            context.children = Children::Always;
+            command(&mut halted, &["resource", "stop", id], &mut context);
         }
         halted
     }
@@ -191,13 +191,13 @@ impl Draft {
             ["node", "online", names @ ..] => self.end_standby_until_reboot(names, here),
             _ => {}
         }
-        let mut circumstances = Circumstances::default();
-        (circumstances.now, circumstances.agents) = (Some(local_now()), agents);
+        let mut context = CommandContext::default();
+        (context.now, context.agents) = (Some(local_now()), agents);
         // The shell would ask; here the preview shows it.
-        (circumstances.here, circumstances.children) = (here.map(str::to_owned), Children::Always);
-        let outcome = command(&mut self.after, words, &mut circumstances).ok_or_else(Html::default)?;
+        (context.here, context.children) = (here.map(str::to_owned), Children::Always);
+        let outcome = command(&mut self.after, words, &mut context).ok_or_else(Html::default)?;
         let said: Vec<String> =
-            outcome.said.iter().map(Said::to_string).filter(|text| !text.trim().is_empty()).collect();
+            outcome.output.iter().map(CommandOutput::to_string).filter(|text| !text.trim().is_empty()).collect();
         if !outcome.done {
             return Err(if said.is_empty() {
                 t!("cannot-be-done")

@@ -196,9 +196,9 @@ impl Session {
     fn run_words(&mut self, line: &Line) -> Result {
         let depth = self.levels.len();
         let tokens = line.tokens()?;
-        let remark = line.remark().filter(|_| self.written).unwrap_or(line.text.len());
+        let comment = line.comment_offset().filter(|_| self.written).unwrap_or(line.text.len());
         // The number of words at the end that may be a comment.
-        let remarks = tokens.iter().filter(|token| token.offset >= remark).count();
+        let remarks = tokens.iter().filter(|token| token.offset >= comment).count();
         let mut words = tokens.into_iter().map(|token| token.text).collect::<Vec<_>>().into_iter();
         while words.len() > remarks || words.as_slice().first().is_some_and(|word| !word.starts_with('#')) {
             let Some(word) = words.next() else { break };

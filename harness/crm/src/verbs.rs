@@ -1,7 +1,7 @@
 //! Commands on resources, nodes and constraints. [`cib_core::crmsh`] carries them out; this gives them the CIB and
 //! prints their messages.
 
-use cib_core::crmsh::{Children, Circumstances, Outcome, Said, command};
+use cib_core::crmsh::{Children, CommandContext, CommandOutput, Outcome, command};
 use cib_core::xml::Document;
 
 use super::error::{Error, Result, ok_if};
@@ -21,14 +21,14 @@ pub(super) fn run(session: &mut Session, level: &str, verb: &str, arguments: &[S
     let words: Vec<&str> = [level, verb].into_iter().chain(arguments.iter().map(String::as_str)).collect();
     // The default node is this one.
     let here = (level == "node").then(|| super::live::local_name(session));
-    let outcome = carry_out(session, here, |circumstances| command(&mut cib, &words, circumstances));
+    let outcome = carry_out(session, here, |context| command(&mut cib, &words, context));
     let outcome = outcome.ok_or("No such command")?;
     if outcome.changed {
         write(session, &mut cib)?;
     } else if outcome.done && verb != "status-attr" && arguments.get(1).is_none_or(|word| word != "show") {
         session.store.confirm_stored().map_err(Error::general)?;
     }
-    tell(session, outcome.said);
+    tell(session, outcome.output);
     ok_if(outcome.done)
 }
 
@@ -43,10 +43,10 @@ pub(super) fn run_on_copy(session: &mut Session, verb: &str, arguments: &[String
     session.open_copy()?;
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let mut copy = session.take_copy();
-    let outcome = carry_out(session, None, |circumstances| copy.resource_command(verb, &words, circumstances));
+    let outcome = carry_out(session, None, |context| copy.resource_command(verb, &words, context));
     session.put_copy(copy);
-    let Outcome { done, said, .. } = outcome.unwrap_or_default();
-    tell(session, said);
+    let Outcome { done, output, .. } = outcome.unwrap_or_default();
+    tell(session, output);
     ok_if(done)?;
     if pending {
         session.inform_with_path("Currently editing the CIB, changes will not be committed");
@@ -55,28 +55,28 @@ pub(super) fn run_on_copy(session: &mut Session, verb: &str, arguments: &[String
     session.write_copy()
 }
 
-fn carry_out<T>(session: &mut Session, here: Option<String>, run: impl FnOnce(&mut Circumstances<'_>) -> T) -> T {
-    let mut circumstances = Circumstances::default();
-    circumstances.now = Some(local_now());
-    circumstances.here = here;
-    circumstances.force = session.force();
-    circumstances.agents = session.agents;
-    circumstances.preferences = session.options.preferences();
-    circumstances.children = match session.options.get("core.manage_children") {
+fn carry_out<T>(session: &mut Session, here: Option<String>, run: impl FnOnce(&mut CommandContext<'_>) -> T) -> T {
+    let mut context = CommandContext::default();
+    context.now = Some(local_now());
+    context.here = here;
+    context.force = session.force();
+    context.agents = session.agents;
+    context.preferences = session.options.preferences();
+    context.children = match session.options.get("core.manage_children") {
         "never" => Children::Never,
         "always" => Children::Always,
         _ => Children::Ask,
     };
     let mut ask = |question: &str| session.ask(question);
-    circumstances.ask = Some(&mut ask);
-    run(&mut circumstances)
+    context.ask = Some(&mut ask);
+    run(&mut context)
 }
 
-fn tell(session: &mut Session, said: Vec<Said>) {
-    for said in said {
-        match said {
-            Said::Message(message) => session.print(vec![message]),
-            Said::Complaint(text) => eprintln!("{text}"),
+fn tell(session: &mut Session, output: Vec<CommandOutput>) {
+    for item in output {
+        match item {
+            CommandOutput::Message(message) => session.print(vec![message]),
+            CommandOutput::Complaint(text) => eprintln!("{text}"),
             other => println!("{other}"),
         }
     }

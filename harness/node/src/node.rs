@@ -106,7 +106,7 @@ impl Node {
         self.services.poll_write()
     }
 
-    /// All steps of the write in flight are done, and durable. If one has failed, call [`Node::handle_unstored`]
+    /// All steps of the write in flight are done, and durable. If one has failed, call [`Node::handle_write_failure`]
     /// instead.
     pub fn handle_stored(&mut self, now: Duration) {
         if let Some(sequence) = self.services.take_stored(now) {
@@ -115,8 +115,8 @@ impl Node {
         self.pump(now);
     }
 
-    /// A step of the write in flight has failed, as for [`Services::handle_unstored`].
-    pub fn handle_unstored(&mut self, now: Duration, why: &str) {
+    /// A step of the write in flight has failed, as for [`Services::handle_write_failure`].
+    pub fn handle_write_failure(&mut self, now: Duration, why: &str) {
         self.services.take_unstored(now, why);
         self.pump(now);
     }

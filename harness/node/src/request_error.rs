@@ -3,7 +3,7 @@
 use crate::ConfigError;
 use crate::risks::Fault;
 use cib_core::cib::Code;
-use cib_core::crmsh::{ConfigureError, CrmError, Said};
+use cib_core::crmsh::{CommandOutput, ConfigureError, CrmError};
 use cib_core::xml::TextError;
 use policy_core::ClusterError;
 use policy_core::coordinator::attributes::AttributeError;
@@ -42,7 +42,7 @@ pub enum RequestError {
     Command(String),
     /// The command has failed with these messages.
     #[error("{}", joined(.0, "\n"))]
-    CommandFailed(Vec<Said>),
+    CommandFailed(Vec<CommandOutput>),
     /// There is no node of that name.
     #[error("no node '{0}'")]
     Node(String),

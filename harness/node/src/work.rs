@@ -88,7 +88,7 @@ impl Work {
                 Outcome::Schedule { request, plan }
             }
             Task::Query { number, cib, request } => {
-                let outcome = cib.look(&request);
+                let outcome = cib.query(&request);
                 Outcome::Query { number, reply: Reply::Cib { result: outcome.result, output: outcome.output } }
             }
         })

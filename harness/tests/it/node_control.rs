@@ -2,7 +2,7 @@
 
 use cib_core::cib::{Operation, Request as CibRequest};
 use cib_core::xml::Document;
-use harness::drive::cluster::{Answer as Said, Request as Ask};
+use harness::drive::cluster::{Answer as ClusterAnswer, Request as Ask};
 use harness::drive::control::{Answer, Client, Event, MapName, Request, TypedValue};
 use harness::drive::desk::Desk;
 use harness::drive::node::{Adapters, Clock, Disk, DriveError, Listener, OnReset, drive};
@@ -50,7 +50,7 @@ impl Running {
         client
     }
 
-    fn ask(&self, ask: Ask) -> Said {
+    fn ask(&self, ask: Ask) -> ClusterAnswer {
         match self.client().ask(Request::Cluster(ask)).unwrap() {
             Answer::Cluster(said) => said,
             other => panic!("{other:?}"),
@@ -59,7 +59,7 @@ impl Running {
 
     fn cib(&self, request: CibRequest) -> (i32, Option<Document>) {
         match self.ask(Ask::Cib { command: request.to_message().write() }) {
-            Said::Cib { code, output } => (code, output.map(|text| Document::parse(&text).unwrap())),
+            ClusterAnswer::Cib { code, output } => (code, output.map(|text| Document::parse(&text).unwrap())),
             other => panic!("{other:?}"),
         }
     }
@@ -75,13 +75,13 @@ impl Running {
 
     fn status(&self) -> harness::drive::cluster::NodeReport {
         match self.ask(Ask::Status) {
-            Said::Status(report) => report,
+            ClusterAnswer::Status(report) => report,
             other => panic!("{other:?}"),
         }
     }
 
     fn leave(self) -> Result<(), DriveError> {
-        assert_eq!(self.ask(Ask::Leave), Said::Accepted);
+        assert_eq!(self.ask(Ask::Leave), ClusterAnswer::Accepted);
         self.thread.join().unwrap()
     }
 }
@@ -175,11 +175,11 @@ fn a_node_runs_resources_answers_tools_remembers_and_leaves_in_order() {
 
     // refusals
     assert_ne!(running.merge("resources", "<resources><nonsense id='x'/></resources>"), 0);
-    std::assert_matches!(running.ask(Ask::Cib { command: "no xml".into() }), Said::Refused { .. });
-    std::assert_matches!(running.ask(Ask::Standby { node: "who".into(), on: true }), Said::Refused { .. });
+    std::assert_matches!(running.ask(Ask::Cib { command: "no xml".into() }), ClusterAnswer::Refused { .. });
+    std::assert_matches!(running.ask(Ask::Standby { node: "who".into(), on: true }), ClusterAnswer::Refused { .. });
     std::assert_matches!(
         running.ask(Ask::Fence { target: "only".into(), action: "dance".into() }),
-        Said::Refused { .. }
+        ClusterAnswer::Refused { .. }
     );
     let mut rude = UnixStream::connect(running.socket()).unwrap();
     rude.write_all(b"{\"version\":\n").unwrap();
@@ -196,14 +196,16 @@ fn a_node_runs_resources_answers_tools_remembers_and_leaves_in_order() {
         delay_ms: None,
         permanent: false,
     };
-    assert_eq!(running.ask(attribute(Some("red"))), Said::Accepted);
+    assert_eq!(running.ask(attribute(Some("red"))), ClusterAnswer::Accepted);
     wait("the attribute", || match running.ask(Ask::Attributes { name: Some("colour".into()), node: None }) {
-        Said::Attributes(rows) => rows.iter().any(|row| row.node == "only" && row.value.as_deref() == Some("red")),
+        ClusterAnswer::Attributes(rows) => {
+            rows.iter().any(|row| row.node == "only" && row.value.as_deref() == Some("red"))
+        }
         other => panic!("{other:?}"),
     });
-    assert_eq!(running.ask(Ask::Standby { node: "only".into(), on: true }), Said::Accepted);
+    assert_eq!(running.ask(Ask::Standby { node: "only".into(), on: true }), ClusterAnswer::Accepted);
     wait("the agent's stop", || !thing.exists());
-    assert_eq!(running.ask(Ask::Standby { node: "only".into(), on: false }), Said::Accepted);
+    assert_eq!(running.ask(Ask::Standby { node: "only".into(), on: false }), ClusterAnswer::Accepted);
     wait("the agent's start", || thing.exists());
     wait("rest", || running.status().idle);
     assert_eq!(running.status().dc.as_deref(), Some("only"));
@@ -267,13 +269,13 @@ fn a_node_authenticates_its_caller() {
         Ask::SetAttribute { node: None, name, value, delay_ms: None, permanent }
     };
     let (only, t) = (|| "only".to_owned(), || "t".to_owned());
-    let denied = Said::Refused { reason: "Permission denied".into() };
+    let denied = ClusterAnswer::Refused { reason: "Permission denied".into() };
     let cases = [
-        (set("colour", false), Said::Accepted),
+        (set("colour", false), ClusterAnswer::Accepted),
         (set("shutdown", false), denied.clone()),
         (set("size", true), denied.clone()),
-        (cib(change.clone()), Said::Cib { code: -13, output: None }),
-        (cib(change.user("root")), Said::Cib { code: -13, output: None }),
+        (cib(change.clone()), ClusterAnswer::Cib { code: -13, output: None }),
+        (cib(change.user("root")), ClusterAnswer::Cib { code: -13, output: None }),
         (Ask::Standby { node: only(), on: true }, denied.clone()),
         (Ask::CleanUp { resource: Some(t()), node: None }, denied.clone()),
         (Ask::Fence { target: only(), action: "off".into() }, denied.clone()),
@@ -282,7 +284,7 @@ fn a_node_authenticates_its_caller() {
         (Ask::Leave, denied),
         (
             Ask::Fail { resource: t(), node: only() },
-            Said::Refused { reason: "Unprivileged user cannot fail resources".into() },
+            ClusterAnswer::Refused { reason: "Unprivileged user cannot fail resources".into() },
         ),
     ];
     let (mut asks, mut expected): (Vec<_>, Vec<_>) =
@@ -292,7 +294,7 @@ fn a_node_authenticates_its_caller() {
     for ((said, expected), ask) in as_nobody(&running.socket(), asks.clone()).into_iter().zip(expected).zip(asks) {
         assert_eq!(said, expected, "{ask:?}");
     }
-    assert_eq!(running.ask(Ask::Fail { resource: t(), node: only() }), Said::Accepted, "root may");
+    assert_eq!(running.ask(Ask::Fail { resource: t(), node: only() }), ClusterAnswer::Accepted, "root may");
     running.leave().unwrap();
 }
 
@@ -318,7 +320,7 @@ fn a_node_that_cannot_write_goes_on_and_acknowledges_a_change_when_it_is_stored(
     assert!(running.status().quorate, "the node goes on");
     std::fs::remove_dir(&obstacle).unwrap();
     let answer = asked.join().unwrap();
-    std::assert_matches!(answer, Ok(Answer::Cluster(Said::Cib { code: 0, .. })));
+    std::assert_matches!(answer, Ok(Answer::Cluster(ClusterAnswer::Cib { code: 0, .. })));
     assert!(std::fs::read_to_string(folder.path().join("state/cib.xml")).unwrap().contains("s-v"));
     running.leave().unwrap();
 }
@@ -382,7 +384,7 @@ fn what_tools_accept_for_attributes_takes_effect() {
         let ask = Ask::Attributes { name: Some("standby".into()), node: None };
         wait(
             line,
-            || matches!(running.ask(ask.clone()), Said::Attributes(rows) if rows.iter().all(|row| row.value.is_none())),
+            || matches!(running.ask(ask.clone()), ClusterAnswer::Attributes(rows) if rows.iter().all(|row| row.value.is_none())),
         );
         assert!(tool("crm_mon -1").contains("only: standby"));
     }

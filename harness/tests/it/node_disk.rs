@@ -243,7 +243,7 @@ fn a_write_that_fails_comes_again_and_a_tool_is_not_kept_for_ever() {
     alone.ask("first");
     alone.rest(Duration::from_millis(1));
     assert!(alone.node.poll_write().is_some());
-    alone.node.handle_unstored(alone.now, "/state: full");
+    alone.node.handle_write_failure(alone.now, "/state: full");
     alone.rest(Duration::from_millis(500));
     assert_eq!(said(&alone).as_deref(), Some("/state: full"));
     assert!(alone.node.poll_write().is_none(), "not so soon");
@@ -251,7 +251,7 @@ fn a_write_that_fails_comes_again_and_a_tool_is_not_kept_for_ever() {
     for _ in 0..4 {
         alone.rest(Duration::from_secs(1));
         assert!(alone.node.poll_write().is_some());
-        alone.node.handle_unstored(alone.now, "/state: full");
+        alone.node.handle_write_failure(alone.now, "/state: full");
     }
     alone.rest(Duration::from_millis(1));
     std::assert_matches!(alone.replies[..], [Reply::Cib { result: Err(Code::CibSave), .. }]);

@@ -8,7 +8,7 @@ use super::{KEEP_VERSION, Release, operations, refused, transaction};
 use crate::acl::{Acl, Mode, Permissions};
 use crate::cib::editor::Editor;
 use crate::cib::operations::Done;
-use crate::cib::perform::{look, track};
+use crate::cib::perform::{read_only, track};
 use crate::cib::{CallOptions, Cib, Code, Operation, Outcome, Request, Version};
 use crate::patch::{self, versions};
 use crate::schema;
@@ -17,7 +17,7 @@ use crate::xml::{Document, Kind};
 pub(super) fn perform(release: Release, cib: &mut Cib, request: &Request) -> Outcome {
     let Cib { doc, valid, index, version, digest, peer_digest, summed } = cib;
     if !request.operation.modifies() {
-        return look(doc, request);
+        return read_only(doc, request);
     }
     let request = &*without_text(request);
     version.take();

@@ -1,6 +1,6 @@
 //! Attributes of a resource [SH-12.3].
 
-use super::{Circumstances, Outcome};
+use super::{CommandContext, Outcome};
 use crate::cib::pairs;
 use crate::crmsh::working::Configuration;
 use crate::xml::{Document, XmlNode};
@@ -109,18 +109,18 @@ pub(super) fn find(cib: &Document, id: &str) -> Option<XmlNode> {
 pub(super) fn target_role(
     cib: &mut Document,
     arguments: &[&str],
-    circumstances: &Circumstances<'_>,
+    context: &CommandContext<'_>,
     [old, new]: [&str; 2],
 ) -> Outcome {
     let outcome = Outcome::default();
     let [id] = *arguments else { return outcome.error("Expected one resource".to_owned()) };
-    let copy = Configuration::with_agents(cib, circumstances.agents, circumstances.preferences.clone());
+    let copy = Configuration::with_agents(cib, context.agents, context.preferences.clone());
     let Some(resource) = copy.find_resource(id) else { return outcome.error(format!("object {id} does not exist")) };
     if !copy.is_promotable(resource) {
         return outcome.error(format!("{id} is not a promotable resource"));
     }
     // Schema 4.0 has dropped the old names.
     let is_new_schema = cib.attr(cib.root(), "validate-with").is_some_and(|name| name.starts_with("pacemaker-4."));
-    let role = if is_new_schema || circumstances.preferences.new_role_names { new } else { old };
+    let role = if is_new_schema || context.preferences.new_role_names { new } else { old };
     change(cib, "meta_attributes", &Request { of: id, name: "target-role", change: Change::Set(role) })
 }

@@ -2,20 +2,15 @@
 
 use super::attributes::find;
 use super::nodes::node_name;
-use super::{Circumstances, Outcome};
-use crate::cib::moves::{self, NoSourceNode, Order};
+use super::{CommandContext, Outcome};
+use crate::cib::moves::{self, MoveRequest, NoSourceNode};
 use crate::crmsh::running::Running;
 use crate::quoting::crm_command;
 use crate::rules::{DateTime, IsoDuration};
 use crate::xml::Document;
 
 /// `move` and `ban`: `RESOURCE [NODE] [LIFETIME] [force]`.
-pub(super) fn constrain(
-    cib: &mut Document,
-    arguments: &[&str],
-    circumstances: &Circumstances<'_>,
-    ban: bool,
-) -> Outcome {
+pub(super) fn constrain(cib: &mut Document, arguments: &[&str], context: &CommandContext<'_>, ban: bool) -> Outcome {
     let mut outcome = Outcome::default();
     let verb = if ban { "ban" } else { "move" };
     let fail = |outcome: Outcome, text: String| outcome.error(format!("resource.{verb}: {text}"));
@@ -23,9 +18,9 @@ pub(super) fn constrain(
     let Some((&id, rest)) = arguments.split_first() else { return fail(outcome, usage()) };
     let (force, rest) = match rest {
         [rest @ .., "force"] => (true, rest),
-        rest => (circumstances.force, rest),
+        rest => (context.force, rest),
     };
-    let end = |text: &str| lifetime_end(text, circumstances.now).map_err(|error| error.to_string());
+    let end = |text: &str| lifetime_end(text, context.now).map_err(|error| error.to_string());
     let known = rest.first().and_then(|node| node_name(cib, node)).map(str::to_owned);
     let (target, end) = match *rest {
         [] => (None, Ok(None)),
@@ -55,10 +50,10 @@ pub(super) fn constrain(
         (None, Err(error)) => return outcome.tool_error(format!("crm_resource: {error}")),
     };
     if let Some(node) = target.filter(|_| !ban) {
-        Order::prefer(id, node).until(end.as_deref()).give(cib);
+        MoveRequest::prefer(id, node).until(end.as_deref()).give(cib);
     }
     if let Some(node) = banned {
-        Order::ban(id, &node).until(end.as_deref()).give(cib);
+        MoveRequest::ban(id, &node).until(end.as_deref()).give(cib);
         outcome.answer(format!(
             "WARNING: Creating rsc_location constraint 'cli-ban-{id}-on-{node}' with a score of -INFINITY for resource \
              {id} on {node}.\n\tThis will prevent {id} from running on {node} until the constraint is removed using \

@@ -1,7 +1,7 @@
 //! Commands that set meta attributes where they take effect: `start`, `stop`, `manage`, `unmanage`, `maintenance`
 //! [SH-12.1].
 
-use super::{Children, Circumstances, Level, Outcome, Said};
+use super::{Children, CommandContext, CommandOutput, Level, Outcome};
 use crate::cib::pairs;
 use crate::crmsh::keyword::Keyword;
 use crate::crmsh::working::{Configuration, Object};
@@ -19,7 +19,7 @@ impl Configuration<'_> {
         &mut self,
         verb: &str,
         arguments: &[&str],
-        circumstances: &mut Circumstances<'_>,
+        context: &mut CommandContext<'_>,
     ) -> Option<Outcome> {
         let outcome = Outcome::default();
         let (attribute, value) = match verb {
@@ -41,7 +41,7 @@ impl Configuration<'_> {
             return Some(outcome.error(format!("resource.{verb}: Expected at least one resource as argument")));
         }
         let names = if verb == "maintenance" { &arguments[..1] } else { arguments };
-        Some(self.set_effective_meta(names, attribute, value, circumstances, outcome))
+        Some(self.set_effective_meta(names, attribute, value, context, outcome))
     }
 
     fn set_effective_meta(
@@ -49,7 +49,7 @@ impl Configuration<'_> {
         names: &[&str],
         attribute: &str,
         value: &str,
-        circumstances: &mut Circumstances<'_>,
+        context: &mut CommandContext<'_>,
         mut outcome: Outcome,
     ) -> Outcome {
         let mut targets = Vec::new();
@@ -61,12 +61,12 @@ impl Configuration<'_> {
             targets.extend(found);
         }
         for target in targets {
-            for member in self.set_one(target, attribute, value, circumstances) {
+            for member in self.set_one(target, attribute, value, context) {
                 let text = format!("{member} stays managed: its own '{attribute}' overrides that of its group");
                 outcome.message(Level::Warning, text);
             }
         }
-        outcome.said.extend(self.take_messages().into_iter().map(Said::Message));
+        outcome.output.extend(self.take_messages().into_iter().map(CommandOutput::Message));
         outcome.done()
     }
 
@@ -99,7 +99,7 @@ impl Configuration<'_> {
         resource: Object,
         attribute: &str,
         value: &str,
-        circumstances: &mut Circumstances<'_>,
+        context: &mut CommandContext<'_>,
     ) -> Vec<String> {
         let in_group = self.container(resource).is_some_and(|holder| holder.keyword == Keyword::Group);
         let target = if resource.keyword == Keyword::Primitive && in_group { resource } else { self.top_of(resource) };
@@ -113,16 +113,16 @@ impl Configuration<'_> {
         let group = members.first().copied().filter(|member| clone && member.keyword == Keyword::Group);
         let group = if target.keyword == Keyword::Group { Some(target) } else { group };
         let children: Vec<Object> = group.map(|group| self.resource_members(group)).unwrap_or_default();
-        if circumstances.children != Children::Never {
+        if context.children != Children::Never {
             for &child in &children {
-                self.override_child(child, attribute, circumstances);
+                self.override_child(child, attribute, context);
             }
         }
         let id = self.object_id(target).to_owned();
         if let Some(other) = conflicting(attribute).filter(|other| has_meta(self.document(), target.node, other)) {
             let question =
                 format!("'{attribute}' conflicts with '{other}' attribute. Remove '{other}' for resource {id}");
-            if circumstances.asks(&question) {
+            if context.asks(&question) {
                 self.change_object(target, |doc, node| remove_meta(doc, node, other));
             }
         }
@@ -139,19 +139,19 @@ impl Configuration<'_> {
     }
 
     /// Removes an attribute of a group's member that would override the group's, if the user agrees.
-    fn override_child(&mut self, child: Object, attribute: &str, circumstances: &mut Circumstances<'_>) {
-        let always = circumstances.children == Children::Always;
+    fn override_child(&mut self, child: Object, attribute: &str, context: &mut CommandContext<'_>) {
+        let always = context.children == Children::Always;
         let id = self.object_id(child).to_owned();
         if let Some(other) = conflicting(attribute).filter(|other| has_meta(self.document(), child.node, other)) {
             let question =
                 format!("'{attribute}' conflicts with '{other}' attribute. Remove '{other}' for child resource {id}");
-            if always || circumstances.asks(&question) {
+            if always || context.asks(&question) {
                 self.change_object(child, |doc, node| remove_meta(doc, node, other));
             }
         }
         if has_meta(self.document(), child.node, attribute) {
             let question = format!("Do you want to override '{attribute}' for child resource {id}");
-            if always || circumstances.asks(&question) {
+            if always || context.asks(&question) {
                 self.change_object(child, |doc, node| {
                     remove_meta(doc, node, attribute);
                     drop_empty_sets(doc, node);

@@ -16,8 +16,7 @@ use crate::xml::{Document, XmlNode, check_text};
 /// An output of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-#[doc(alias = "output")]
-pub enum Said {
+pub enum CommandOutput {
     /// A message.
     Message(Message),
     /// The result: lines for standard output.
@@ -26,11 +25,11 @@ pub enum Said {
     Complaint(String),
 }
 
-impl core::fmt::Display for Said {
+impl core::fmt::Display for CommandOutput {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         match self {
-            Said::Message(message) => message.fmt(f),
-            Said::Answer(text) | Said::Complaint(text) => f.write_str(text),
+            CommandOutput::Message(message) => message.fmt(f),
+            CommandOutput::Answer(text) | CommandOutput::Complaint(text) => f.write_str(text),
         }
     }
 }
@@ -44,12 +43,12 @@ pub struct Outcome {
     /// Whether the document has changed.
     pub changed: bool,
     /// The command's outputs, in order.
-    pub said: Vec<Said>,
+    pub output: Vec<CommandOutput>,
 }
 
 impl Outcome {
     fn message(&mut self, level: Level, text: String) {
-        self.said.push(Said::Message(Message { level, line: None, text }));
+        self.output.push(CommandOutput::Message(Message { level, line: None, text }));
     }
 
     fn inform(&mut self, text: String) {
@@ -57,7 +56,7 @@ impl Outcome {
     }
 
     fn answer(&mut self, text: String) {
-        self.said.push(Said::Answer(text));
+        self.output.push(CommandOutput::Answer(text));
     }
 
     /// Removes and reports the values that would override a pair that was just written.
@@ -84,7 +83,7 @@ impl Outcome {
 
     /// Ends it with an error of a tool that crmsh calls.
     fn tool_error(mut self, text: String) -> Outcome {
-        self.said.push(Said::Complaint(text));
+        self.output.push(CommandOutput::Complaint(text));
         self
     }
 
@@ -112,8 +111,7 @@ pub type Answers<'a> = &'a mut dyn FnMut(&str) -> bool;
 
 /// The context of a command: its inputs besides the document and the arguments.
 #[non_exhaustive]
-#[doc(alias = "context")]
-pub struct Circumstances<'a> {
+pub struct CommandContext<'a> {
     /// The present time, for constraints with an end. Without it such constraints are refused.
     pub now: Option<DateTime>,
     /// The node to use if none is named.
@@ -130,9 +128,9 @@ pub struct Circumstances<'a> {
     pub ask: Option<Answers<'a>>,
 }
 
-impl Default for Circumstances<'_> {
+impl Default for CommandContext<'_> {
     fn default() -> Self {
-        Circumstances {
+        CommandContext {
             now: None,
             here: None,
             force: false,
@@ -144,13 +142,13 @@ impl Default for Circumstances<'_> {
     }
 }
 
-impl core::fmt::Debug for Circumstances<'_> {
+impl core::fmt::Debug for CommandContext<'_> {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
-        f.debug_struct("Circumstances").field("force", &self.force).finish_non_exhaustive()
+        f.debug_struct("CommandContext").field("force", &self.force).finish_non_exhaustive()
     }
 }
 
-impl Circumstances<'_> {
+impl CommandContext<'_> {
     fn asks(&mut self, question: &str) -> bool {
         self.ask.as_mut().is_some_and(|ask| ask(question))
     }
@@ -160,16 +158,16 @@ impl Circumstances<'_> {
 /// for commands that do not work on a document: cleanup, fencing and the like need a cluster.
 ///
 /// ```
-/// use cib_core::crmsh::{Circumstances, command, configure};
+/// use cib_core::crmsh::{CommandContext, command, configure};
 /// use cib_core::xml::Document;
 ///
 /// let mut cib = Document::parse("<cib validate-with='pacemaker-3.9'><configuration/></cib>")?;
 /// configure(&mut cib, "primitive web Dummy")?;
-/// let outcome = command(&mut cib, &["resource", "stop", "web"], &mut Circumstances::default()).expect("a command");
+/// let outcome = command(&mut cib, &["resource", "stop", "web"], &mut CommandContext::default()).expect("a command");
 /// assert!(outcome.done && cib.write().contains(r#"name="target-role" value="Stopped""#));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
-pub fn command(cib: &mut Document, words: &[&str], circumstances: &mut Circumstances<'_>) -> Option<Outcome> {
+pub fn command(cib: &mut Document, words: &[&str], context: &mut CommandContext<'_>) -> Option<Outcome> {
     let (&level, rest) = words.split_first()?;
     let (&verb, arguments) = rest.split_first()?;
     if let Some(error) = words.iter().find_map(|word| check_text("a word of the command", word).err()) {
@@ -177,12 +175,12 @@ pub fn command(cib: &mut Document, words: &[&str], circumstances: &mut Circumsta
     }
     let mut changed = cib.clone();
     let outcome = match (level, verb) {
-        ("configure", _) => configure(&mut changed, rest, circumstances),
-        ("resource", _) => match on_copy(&mut changed, verb, arguments, circumstances) {
+        ("configure", _) => configure(&mut changed, rest, context),
+        ("resource", _) => match on_copy(&mut changed, verb, arguments, context) {
             Some(outcome) => outcome,
-            None => resource(&mut changed, verb, arguments, circumstances)?,
+            None => resource(&mut changed, verb, arguments, context)?,
         },
-        ("node", _) => nodes::command(&mut changed, verb, arguments, circumstances)?,
+        ("node", _) => nodes::command(&mut changed, verb, arguments, context)?,
         _ => return None,
     };
     if outcome.changed {
@@ -191,18 +189,13 @@ pub fn command(cib: &mut Document, words: &[&str], circumstances: &mut Circumsta
     Some(outcome)
 }
 
-fn resource(
-    cib: &mut Document,
-    verb: &str,
-    arguments: &[&str],
-    circumstances: &mut Circumstances<'_>,
-) -> Option<Outcome> {
+fn resource(cib: &mut Document, verb: &str, arguments: &[&str], context: &mut CommandContext<'_>) -> Option<Outcome> {
     Some(match verb {
-        "move" | "migrate" => location::constrain(cib, arguments, circumstances, false),
-        "ban" => location::constrain(cib, arguments, circumstances, true),
+        "move" | "migrate" => location::constrain(cib, arguments, context, false),
+        "ban" => location::constrain(cib, arguments, context, true),
         "clear" | "unmove" | "unban" | "unmigrate" => location::clear(cib, arguments),
-        "promote" => attributes::target_role(cib, arguments, circumstances, ["Master", "Promoted"]),
-        "demote" => attributes::target_role(cib, arguments, circumstances, ["Slave", "Unpromoted"]),
+        "promote" => attributes::target_role(cib, arguments, context, ["Master", "Promoted"]),
+        "demote" => attributes::target_role(cib, arguments, context, ["Slave", "Unpromoted"]),
         "meta" => attributes::of_resource(cib, "meta_attributes", verb, arguments),
         "param" => attributes::of_resource(cib, "instance_attributes", verb, arguments),
         "utilization" => attributes::of_resource(cib, "utilization", verb, arguments),
@@ -210,18 +203,13 @@ fn resource(
     })
 }
 
-fn on_copy(
-    cib: &mut Document,
-    verb: &str,
-    arguments: &[&str],
-    circumstances: &mut Circumstances<'_>,
-) -> Option<Outcome> {
+fn on_copy(cib: &mut Document, verb: &str, arguments: &[&str], context: &mut CommandContext<'_>) -> Option<Outcome> {
     if !meta::is_verb(verb) {
         return None;
     }
-    let mut copy = Configuration::with_agents(cib, circumstances.agents, circumstances.preferences.clone());
+    let mut copy = Configuration::with_agents(cib, context.agents, context.preferences.clone());
     copy.take_messages();
-    let outcome = copy.resource_command(verb, arguments, circumstances)?;
+    let outcome = copy.resource_command(verb, arguments, context)?;
     if outcome.done {
         copy.commit(cib);
     }
@@ -230,25 +218,25 @@ fn on_copy(
 
 /// A command of the level `configure` that changes objects: `delete`, `rename`, `modgroup`, `set`, or one that makes an
 /// object.
-fn configure(cib: &mut Document, words: &[&str], circumstances: &mut Circumstances<'_>) -> Outcome {
-    let mut copy = Configuration::with_agents(cib, circumstances.agents, circumstances.preferences.clone());
+fn configure(cib: &mut Document, words: &[&str], context: &mut CommandContext<'_>) -> Outcome {
+    let mut copy = Configuration::with_agents(cib, context.agents, context.preferences.clone());
     copy.take_messages();
     let mut outcome = Outcome::default();
     let changed = match words {
         ["delete" | "rm", "-f" | "--force", ids @ ..] => Ok(copy.delete(ids, true)),
-        ["delete" | "rm", ids @ ..] => Ok(copy.delete(ids, circumstances.force)),
+        ["delete" | "rm", ids @ ..] => Ok(copy.delete(ids, context.force)),
         ["rename", old, new] => Ok(copy.rename(old, new)),
         ["modgroup", group, rest @ ..] => copy.modgroup(group, rest).map(|()| true),
         ["set", path, value] => copy.set(path, value).map(|()| true),
         _ => Ok(copy.execute_words(&words.iter().map(|word| (*word).to_owned()).collect::<Vec<_>>())),
     };
-    outcome.said.extend(copy.take_messages().into_iter().map(Said::Message));
+    outcome.output.extend(copy.take_messages().into_iter().map(CommandOutput::Message));
     match changed {
         Ok(false) => outcome,
         Ok(true) if copy.is_incomplete() => outcome,
         Ok(true) => {
             copy.renew_options();
-            outcome.said.extend(copy.take_messages().into_iter().map(Said::Message));
+            outcome.output.extend(copy.take_messages().into_iter().map(CommandOutput::Message));
             copy.commit(cib);
             outcome.done()
         }

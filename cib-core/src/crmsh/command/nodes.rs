@@ -1,7 +1,7 @@
 //! Commands on nodes [SH-13].
 
 use super::attributes::{Change, Request, request};
-use super::{Circumstances, Level, Outcome};
+use super::{CommandContext, Level, Outcome};
 use crate::cib::{pairs, settings};
 use crate::quoting::crm_command;
 use crate::xml::{Document, XmlNode};
@@ -10,17 +10,17 @@ pub(super) fn command(
     cib: &mut Document,
     verb: &str,
     arguments: &[&str],
-    circumstances: &Circumstances<'_>,
+    context: &CommandContext<'_>,
 ) -> Option<Outcome> {
     Some(match verb {
-        "standby" => standby(cib, arguments, circumstances, "on", verb),
-        "online" => standby(cib, arguments, circumstances, "off", verb),
-        "maintenance" => maintenance(cib, arguments, circumstances, "true"),
-        "ready" => maintenance(cib, arguments, circumstances, "off"),
+        "standby" => standby(cib, arguments, context, "on", verb),
+        "online" => standby(cib, arguments, context, "off", verb),
+        "maintenance" => maintenance(cib, arguments, context, "true"),
+        "ready" => maintenance(cib, arguments, context, "off"),
         "attribute" => permanent(cib, verb, arguments, "instance_attributes", ""),
         "utilization" => permanent(cib, verb, arguments, "utilization", "-utilization"),
         "status-attr" => until_reboot(cib, verb, arguments),
-        "delete" => delete(cib, arguments, circumstances),
+        "delete" => delete(cib, arguments, context),
         _ => return None,
     })
 }
@@ -161,20 +161,14 @@ fn change(cib: &mut Document, owner: XmlNode, tag: &str, set_id: &str, scope: &s
 }
 
 /// Reads `NODE… | --all`; the default is the node on which the command runs.
-fn standby(
-    cib: &mut Document,
-    arguments: &[&str],
-    circumstances: &Circumstances<'_>,
-    value: &str,
-    verb: &str,
-) -> Outcome {
+fn standby(cib: &mut Document, arguments: &[&str], context: &CommandContext<'_>, value: &str, verb: &str) -> Outcome {
     let mut outcome = Outcome::default();
     let words: Vec<&str> = arguments.iter().copied().filter(|word| *word != "forever").collect();
     let mut found: Vec<XmlNode> = Vec::new();
     if words.contains(&"--all") {
         found.extend(nodes(cib));
     } else {
-        let here = circumstances.here.as_deref().unwrap_or_default();
+        let here = context.here.as_deref().unwrap_or_default();
         let names = if words.is_empty() { vec![here] } else { words };
         for name in names {
             match entry(cib, name) {
@@ -192,8 +186,8 @@ fn standby(
     outcome.done()
 }
 
-fn maintenance(cib: &mut Document, arguments: &[&str], circumstances: &Circumstances<'_>, value: &str) -> Outcome {
-    let here = circumstances.here.as_deref().unwrap_or_default();
+fn maintenance(cib: &mut Document, arguments: &[&str], context: &CommandContext<'_>, value: &str) -> Outcome {
+    let here = context.here.as_deref().unwrap_or_default();
     let name = arguments.first().copied().unwrap_or(here);
     let Some(node) = entry(cib, name) else {
         let outcome = Outcome::default().error("CIB is not valid!".to_owned());
@@ -207,7 +201,7 @@ fn maintenance(cib: &mut Document, arguments: &[&str], circumstances: &Circumsta
 }
 
 /// Removes a node that is not active, with all of its data.
-fn delete(cib: &mut Document, arguments: &[&str], circumstances: &Circumstances<'_>) -> Outcome {
+fn delete(cib: &mut Document, arguments: &[&str], context: &CommandContext<'_>) -> Outcome {
     let mut outcome = Outcome::default();
     let [name] = *arguments else { return outcome.error("node.delete: Expected one node".to_owned()) };
     let Some(node) = find(cib, name) else {
@@ -216,7 +210,7 @@ fn delete(cib: &mut Document, arguments: &[&str], circumstances: &Circumstances<
     // Since feature set 3.18 this is the time at which its controller joined; before that, a word [CT-4.7].
     let runs = |crmd: &str| crmd == "online" || crmd.parse::<u64>().is_ok_and(|since| since > 0);
     let active = state(cib, node).and_then(|state| cib.attr(state, "crmd")).is_some_and(runs);
-    if active && !circumstances.force {
+    if active && !context.force {
         return outcome.error(format!("according to crm_node, node {name} is still active"));
     }
     if let Some(state) = state(cib, node) {

@@ -27,15 +27,15 @@ fn cib() -> Document {
 fn run(cib: &mut Document, line: &str) -> Result<String, String> {
     let before = cib.write();
     let words: Vec<&str> = line.split(' ').collect();
-    let mut circumstances = Circumstances {
+    let mut context = CommandContext {
         here: Some("n1".into()),
         now: Some(DateTime::from_epoch(1_767_225_600, 0)),
-        ..Circumstances::default()
+        ..CommandContext::default()
     };
-    let outcome = command(cib, &words, &mut circumstances).expect("a command on documents");
-    let said = outcome.said.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n");
+    let outcome = command(cib, &words, &mut context).expect("a command on documents");
+    let output = outcome.output.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n");
     assert!(outcome.changed || cib.write() == before, "{line}");
-    if outcome.done { Ok(said) } else { Err(said) }
+    if outcome.done { Ok(output) } else { Err(output) }
 }
 
 fn ids(cib: &Document, element: &str) -> Vec<String> {
@@ -113,7 +113,7 @@ fn objects_are_made_changed_and_deleted() {
     run(&mut cib, "configure delete nothing").unwrap_err();
     run(&mut cib, "configure delete web").unwrap();
     assert_eq!((ids(&cib, "rsc_location"), ids(&cib, "group")), (vec![], vec![]));
-    assert!(command(&mut cib, &["resource", "cleanup", "db"], &mut Circumstances::default()).is_none());
+    assert!(command(&mut cib, &["resource", "cleanup", "db"], &mut CommandContext::default()).is_none());
 }
 
 #[test]
@@ -131,7 +131,7 @@ fn a_permanent_node_state_replaces_the_transient_one() {
         run(&mut cib, &format!("node status-attr n1 set {name} off")).unwrap();
         let before = cib.clone();
         run(&mut cib, &format!("node {name} n1")).unwrap();
-        assert_eq!(settings::lapsed(&before, &cib), [("n1".to_owned(), name)]);
+        assert_eq!(settings::removed(&before, &cib), [("n1".to_owned(), name)]);
     }
 }
 

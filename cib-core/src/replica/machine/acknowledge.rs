@@ -83,8 +83,7 @@ impl Replica {
 
     /// Sets the members with a storage failure, such as a full disk; this member may be among them. Changes are
     /// answered when all others have them on disk, however few those are.
-    #[doc(alias = "storage failure")]
-    pub fn handle_unable(&mut self, now: Duration, storage_failed: &[MemberId]) {
+    pub fn handle_storage_failures(&mut self, now: Duration, storage_failed: &[MemberId]) {
         self.storage_failed = storage_failed.to_vec();
         for unconfirmed in self.unconfirmed.values_mut() {
             // `holders` stays as it is: these members do not count towards a majority.

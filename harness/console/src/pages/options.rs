@@ -5,15 +5,15 @@ use super::{Context, Page};
 use crate::snapshot::State;
 use crate::tasks::about_option;
 use crate::texts::t;
-use cib_core::options::{CLUSTER_OPTIONS, ClusterOption, Standing};
+use cib_core::options::{CLUSTER_OPTIONS, Category, ClusterOption};
 use maud::html;
 
 pub(super) fn page(visit: &Context<'_>, state: &State) -> Page {
-    let part = |option: &ClusterOption| match (option.standing, state.option(option)) {
-        (Standing::Generated, _) | (Standing::Deprecated, None) => None,
+    let part = |option: &ClusterOption| match (option.category, state.option(option)) {
+        (Category::Generated, _) | (Category::Deprecated, None) => None,
         (_, Some(_)) => Some("options-set"),
         // The fencing option concerns every administrator.
-        (Standing::Advanced, None) if option.name != "fencing-enabled" => Some("options-advanced"),
+        (Category::Advanced, None) if option.name != "fencing-enabled" => Some("options-advanced"),
         (_, None) => Some("options-usual"),
     };
     let row = |option: &ClusterOption| {

@@ -507,7 +507,7 @@ impl<'g> Driver<'g> {
                 steps.into_iter().for_each(|steps| self.disk.write(steps));
                 match self.disk.next().await {
                     Some(Written::Stored) => drop(self.node.handle_stored(self.clock.now())),
-                    Some(Written::Failed(why)) => self.node.handle_unstored(self.clock.now(), &why),
+                    Some(Written::Failed(why)) => self.node.handle_write_failure(self.clock.now(), &why),
                     None => return,
                 }
             }
@@ -656,7 +656,7 @@ impl<'g> Driver<'g> {
                     self.ring.send(Command::Stored(sequence));
                 }
             }
-            Written::Failed(why) => self.feed(|node, now| node.handle_unstored(now, &why)),
+            Written::Failed(why) => self.feed(|node, now| node.handle_write_failure(now, &why)),
         }
     }
 

@@ -112,7 +112,7 @@ impl Peers {
             operation if operation.modifies() => return self.outbox.push(Output::Apply(from, client, request)),
             _ if request.host.is_none() => return,
             _ => {
-                let outcome = cx.replica.cib().look(&request);
+                let outcome = cx.replica.cib().query(&request);
                 outcome.result.map(|()| outcome.output)
             }
         };

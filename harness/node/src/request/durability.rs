@@ -1,7 +1,7 @@
 //! Decides whether enough disks hold a client's change for it to be acknowledged ([CB-14.15]).
 
 use crate::context::Context;
-use crate::storage::disk_health::unable_members;
+use crate::storage::disk_health::members_with_failed_storage;
 use crate::{Obstacle, RequestError};
 use cib_core::cib::{CallOptions, Operation, Request};
 use cib_core::replica::{MemberId, RequestId};
@@ -131,7 +131,7 @@ impl Durability {
     }
 
     /// This node's disk lacks a change that is about to be answered.
-    pub(crate) fn handle_unstored(&mut self, id: RequestId) {
+    pub(crate) fn handle_write_failure(&mut self, id: RequestId) {
         self.changes.entry(id).and_modify(|change| change.is_stored_here = false);
     }
 
@@ -167,8 +167,9 @@ impl Durability {
 
 /// The other members whose disks work, and whether those are all.
 fn able_others(cx: &Context<'_>) -> (BTreeSet<NodeId>, bool) {
-    let (unable, others) = (unable_members(cx), cx.group().iter().copied().filter(|&id| id != cx.config.id));
-    let (able, rest): (BTreeSet<_>, BTreeSet<_>) = others.partition(|&id| !unable.contains(&MemberId(id)));
+    let (storage_failed, others) =
+        (members_with_failed_storage(cx), cx.group().iter().copied().filter(|&id| id != cx.config.id));
+    let (able, rest): (BTreeSet<_>, BTreeSet<_>) = others.partition(|&id| !storage_failed.contains(&MemberId(id)));
     (able, rest.is_empty())
 }
 

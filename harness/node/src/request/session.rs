@@ -9,7 +9,7 @@ use crate::request::{OWN_CLIENT, Permissions, Requests, Writer};
 use crate::{Asker, Cleanup, Event, NodeEvent, Obstacle, Reply, RequestError};
 use agents::fencer;
 use cib_core::cib::{Operation, Request as CibRequest, pairs, settings};
-use cib_core::crmsh::{Circumstances, Line, command};
+use cib_core::crmsh::{CommandContext, Line, command};
 use cib_core::patch::Ordered;
 use cib_core::rules::DateTime;
 use cib_core::xml::{Document, TextError, check_text, sanitize_id};
@@ -208,7 +208,7 @@ impl<'a> Session<'a> {
             let mut deleted = configured_members(self.cx.cib()).filter(|member| !kept.contains(member));
             deleted.try_for_each(|(_, name)| self.ownership.check_down(&self.cx, name))?;
         }
-        for (node, name) in settings::lapsed(self.cx.cib(), doc) {
+        for (node, name) in settings::removed(self.cx.cib(), doc) {
             self.end_transient(&node, name)?;
         }
         let request = if self.takes_results { self.if_unchanged(&request) } else { request };
@@ -350,13 +350,12 @@ impl<'a> Session<'a> {
     fn on_document(&mut self, line: &str, words: &[&str]) -> Result<(), RequestError> {
         let mut doc = self.cx.cib().clone();
         let seconds = i64::try_from(self.cx.calendar().as_secs()).unwrap_or(i64::MAX);
-        let mut circumstances = Circumstances::default();
-        circumstances.now = Some(DateTime::from_epoch(seconds, self.cx.utc_offset));
-        circumstances.here = Some(self.cx.config.name.clone());
-        let outcome =
-            command(&mut doc, words, &mut circumstances).ok_or_else(|| RequestError::Command(line.to_owned()))?;
+        let mut context = CommandContext::default();
+        context.now = Some(DateTime::from_epoch(seconds, self.cx.utc_offset));
+        context.here = Some(self.cx.config.name.clone());
+        let outcome = command(&mut doc, words, &mut context).ok_or_else(|| RequestError::Command(line.to_owned()))?;
         if !outcome.done {
-            return Err(RequestError::CommandFailed(outcome.said));
+            return Err(RequestError::CommandFailed(outcome.output));
         }
         if !outcome.changed {
             self.confirm_unchanged();

@@ -190,7 +190,7 @@ impl Services {
     pub(super) fn quorum_of_cib(&mut self, now: Duration) {
         let ignored = self.controller.options().ignores_quorum;
         match self.membership.is_changing() {
-            true => self.replica.handle_parting(now, ignored),
+            true => self.replica.handle_transitional(now, ignored),
             false => self.replica.handle_quorum(now, self.membership.is_quorate() || ignored),
         }
     }

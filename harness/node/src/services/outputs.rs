@@ -86,7 +86,7 @@ pub enum ServicesOutput {
     News(CibNews),
     /// Another node asks for a record: answer with [`Services::give_record`].
     ReadRecord(Wanted),
-    /// Execute these steps in order, then call [`Services::handle_stored`] or [`Services::handle_unstored`].
+    /// Execute these steps in order, then call [`Services::handle_stored`] or [`Services::handle_write_failure`].
     Write(Vec<Persist>),
 }
 

@@ -4,7 +4,7 @@ use super::Services;
 use crate::Persist;
 use crate::context::Context;
 use crate::request::Writer;
-use crate::storage::disk_health::unable_members;
+use crate::storage::disk_health::members_with_failed_storage;
 use crate::storage::durable::{Output, Storage};
 use cib_core::replica;
 use serde::Serialize;
@@ -21,7 +21,7 @@ impl Services {
         match output {
             Output::Persist(step) => self.output(crate::Output::Persist(step)),
             Output::Release(output) => self.take_replica(now, output),
-            Output::Unstored(id) => self.requests.durability().handle_unstored(id),
+            Output::Unstored(id) => self.requests.durability().handle_write_failure(id),
             Output::LeasesStored(stored) => self.watchdog.handle_stored(stored),
             Output::Announce(request) => self.announce_attribute(now, request),
             Output::Health { has_failed, others_store } => self.controller.handle_disk(now, has_failed, others_store),
@@ -43,8 +43,8 @@ impl Services {
 
     pub(crate) fn take_unstored(&mut self, now: Duration, why: &str) {
         self.last_pass = now;
-        self.replica.handle_unstored();
-        self.with_storage(now, |it, cx| it.handle_unstored(cx, why));
+        self.replica.handle_write_failure();
+        self.with_storage(now, |it, cx| it.handle_write_failure(cx, why));
     }
 
     /// Replaces a file that holds JSON.
@@ -54,7 +54,7 @@ impl Services {
 
     /// Call this after a change of the group or of node attributes.
     pub(super) fn update_disk_health(&mut self, now: Duration) {
-        self.replica.handle_unable(now, &unable_members(&self.context(now)));
+        self.replica.handle_storage_failures(now, &members_with_failed_storage(&self.context(now)));
         self.requests.durability().review(&context!(self, now));
         self.with_storage(now, Storage::announce_disk_health);
         self.announce_problems(now);
@@ -71,7 +71,7 @@ impl Services {
     }
 
     /// The next write, once the one before is stored. Execute its steps in order, then call
-    /// [`Services::handle_stored`], or [`Services::handle_unstored`] if one has failed.
+    /// [`Services::handle_stored`], or [`Services::handle_write_failure`] if one has failed.
     ///
     /// [`Services::poll`] gives writes too. This is for finishing them after the node has ended.
     pub fn poll_write(&mut self) -> Option<Vec<Persist>> {
@@ -103,7 +103,7 @@ impl Services {
     /// A step of the last write has failed, because the disk is full or fails: `why` is the message for the
     /// administrator, with the directory and a remedy. The write comes again from [`Services::poll`] after a second.
     /// Until then the other members do not wait for this disk, and all tools show `why`.
-    pub fn handle_unstored(&mut self, now: Duration, why: &str) {
+    pub fn handle_write_failure(&mut self, now: Duration, why: &str) {
         self.take_unstored(now, why);
         self.pump(now);
     }
@@ -112,7 +112,7 @@ impl Services {
     /// written as soon as the disk recovers.
     pub fn begin_unstored(&mut self, now: Duration, steps: Vec<Persist>, why: &str) {
         self.storage.repeat_document(steps);
-        self.handle_unstored(now, why);
+        self.handle_write_failure(now, why);
     }
 
     /// The ring member needs this sequence on disk.

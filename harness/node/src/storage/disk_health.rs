@@ -66,7 +66,7 @@ impl DiskHealth {
 }
 
 /// The members that have announced a failed disk.
-pub(crate) fn unable_members(cx: &Context<'_>) -> Vec<MemberId> {
+pub(crate) fn members_with_failed_storage(cx: &Context<'_>) -> Vec<MemberId> {
     let announced = cx.attributes.status().get(DISK_FAILURE);
     let is_any = announced.is_some_and(|announced| announced.values.values().any(|of_node| of_node.value.is_some()));
     cx.group().iter().filter(|&&id| is_any && failure_of(cx, id).is_some()).map(|&id| MemberId(id)).collect()

@@ -353,7 +353,7 @@ impl Storage {
     }
 
     /// A step of the write in flight has failed.
-    pub(crate) fn handle_unstored(&mut self, cx: &Context<'_>, why: &str) {
+    pub(crate) fn handle_write_failure(&mut self, cx: &Context<'_>, why: &str) {
         self.requeue(cx.now);
         self.cannot_store(cx, why);
     }
@@ -516,7 +516,7 @@ mod tests {
         storage.handle_replica(&cx, replica::Output::Persist(Persist::SyncDirectory), false);
         assert!(storage.handle_replica(&cx, replica::Output::Broadcast(stored.encode()), false).is_none());
         assert!(storage.poll_write(cx.now).is_some());
-        storage.handle_unstored(&cx, "full");
+        storage.handle_write_failure(&cx, "full");
         assert_eq!((storage.poll_write(cx.now), storage.held.len()), (None, 1));
     }
 

@@ -2,7 +2,7 @@
 
 use crate::output::Output;
 use crate::texts::possible_values;
-use cib_core::options::{CLUSTER_OPTIONS, ClusterOption, Standing};
+use cib_core::options::{CLUSTER_OPTIONS, Category, ClusterOption};
 use policy_core::display::report::Report;
 
 const TITLE: &str = "Pacemaker cluster options";
@@ -35,9 +35,9 @@ pub(crate) fn rows_of(option: &'static ClusterOption) -> impl Iterator<Item = Ro
         choices: option.kind.choices().to_vec(),
         default: option.default.map(str::to_owned),
         about: option.about.to_owned(),
-        advanced: option.standing == Standing::Advanced,
-        generated: !older && option.standing == Standing::Generated,
-        deprecated: older || option.standing == Standing::Deprecated,
+        advanced: option.category == Category::Advanced,
+        generated: !older && option.category == Category::Generated,
+        deprecated: older || option.category == Category::Deprecated,
         successor: older.then_some(option.name),
     })
 }

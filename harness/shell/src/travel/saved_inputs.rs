@@ -2,7 +2,7 @@
 
 use super::{Moment, Run, TravelError, forecast, parsed};
 use crate::texts::status_text;
-use cib_core::crmsh::{Circumstances, Line, command, configure};
+use cib_core::crmsh::{CommandContext, Line, command, configure};
 use cib_core::quoting;
 use cib_core::rules::parse_interval;
 use cib_core::xml::Document;
@@ -164,11 +164,11 @@ fn monitor_of(cib: &Document, resource: &str) -> Option<u32> {
 fn shell(cib: &mut Document, line: &str) -> Result<(), TravelError> {
     let tokens = Line::typed(line).tokens().map_err(|error| TravelError::Crm { output: error.to_string() })?;
     let words: Vec<&str> = tokens.iter().map(|token| token.text.as_str()).collect();
-    let mut circumstances = Circumstances::default();
-    circumstances.now = Some(local_now());
-    circumstances.force = true;
+    let mut context = CommandContext::default();
+    context.now = Some(local_now());
+    context.force = true;
     let outcome =
-        command(cib, &words, &mut circumstances).ok_or_else(|| TravelError::NotAChange { line: line.to_owned() })?;
-    let said = || outcome.said.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
-    if outcome.done { Ok(()) } else { Err(TravelError::Crm { output: said() }) }
+        command(cib, &words, &mut context).ok_or_else(|| TravelError::NotAChange { line: line.to_owned() })?;
+    let output = || outcome.output.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
+    if outcome.done { Ok(()) } else { Err(TravelError::Crm { output: output() }) }
 }

@@ -358,7 +358,7 @@ impl Simulation {
         while let Some(step) = writing.left.pop_front() {
             if !host.disk.apply(&step) {
                 host.waiting.writing = None;
-                services.handle_unstored(local, FULL);
+                services.handle_write_failure(local, FULL);
                 return self.note(Some(at), Kind::Fault, format!("{FULL}: only the other nodes store changes"));
             }
             let time = writing.left.front().map_or(Duration::ZERO, |next| host.disk.time_of(next));
@@ -395,7 +395,7 @@ impl Simulation {
             if write.iter().all(|step| host.disk.apply(step)) {
                 services.handle_stored(local);
             } else {
-                services.handle_unstored(local, FULL);
+                services.handle_write_failure(local, FULL);
             }
         }
     }

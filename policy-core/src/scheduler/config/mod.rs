@@ -144,10 +144,10 @@ impl Model {
         if let Some(change) = evaluation.next_change {
             self.recheck_at(change.epoch_seconds());
         }
-        for remark in evaluation.remarks {
-            match remark.severity {
-                cib_core::rules::Severity::Error => self.config_error(remark.text),
-                cib_core::rules::Severity::Warning => self.config_warning(remark.text),
+        for diagnostic in evaluation.diagnostics {
+            match diagnostic.severity {
+                cib_core::rules::Severity::Error => self.config_error(diagnostic.text),
+                cib_core::rules::Severity::Warning => self.config_warning(diagnostic.text),
             }
         }
     }

@@ -81,7 +81,7 @@ impl HostRights {
         let cib = self.cib.document();
         let seen = Acl::for_user(cib, user.as_deref(), groups).map_or_else(|| Some(cib.clone()), |acl| acl.filter(cib));
         let Some(seen) = seen else { return Reply::Cib { result: Err(Code::Eacces), output: None } };
-        let outcome = Cib::from_document(self.masked(seen)).look(&Request { user: None, ..request });
+        let outcome = Cib::from_document(self.masked(seen)).query(&Request { user: None, ..request });
         Reply::Cib { result: outcome.result, output: outcome.output }
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{Call, Subject};
 use crate::failure::{EXISTS, Failure, MULTIPLE};
-use cib_core::cib::moves::{self, Order};
+use cib_core::cib::moves::{self, MoveRequest};
 use cib_core::rules::{DateStyle, IsoDuration};
 use harness_client::clock::local_now;
 use policy_core::scheduler::model::{Kind, Model, NodeIx, ResourceFlags, ResourceIx, Role};
@@ -39,8 +39,8 @@ impl Call<'_> {
         Ok(Some(end))
     }
 
-    fn write(&mut self, order: &Order<'_>) -> Result<(), Failure> {
-        let done = self.source.edit("crm_resource", |cib| order.give(cib));
+    fn write(&mut self, request: &MoveRequest<'_>) -> Result<(), Failure> {
+        let done = self.source.edit("crm_resource", |cib| request.give(cib));
         done.map_err(|error| Failure::unavailable("Could not write the constraint", &error))
     }
 
@@ -48,16 +48,16 @@ impl Call<'_> {
     pub(super) fn ban_from(&mut self, node: &str) -> Result<(), Failure> {
         let (name, promoted) = (self.name().to_owned(), self.args.has("promoted"));
         let end = self.end()?;
-        let order = Order::ban(&name, node).of_promoted(promoted).until(end.as_deref());
+        let request = MoveRequest::ban(&name, node).of_promoted(promoted).until(end.as_deref());
         let doing = if promoted { "being promoted" } else { "running" };
         self.output.info(&format!(
             "WARNING: Creating rsc_location constraint '{}' with a score of -INFINITY for resource {name} on {node}.\n\
              \tThis will prevent {name} from {doing} on {node} until the constraint is removed using the clear option \
              or by editing the CIB with an appropriate tool.\n\
              \tThis will be the case even if {node} is the last node in the cluster",
-            order.id()
+            request.id()
         ));
-        self.write(&order)
+        self.write(&request)
     }
 
     /// Deletes constraints by their ids.
@@ -104,10 +104,10 @@ pub(super) fn relocate(call: &mut Call<'_>, subject: &Subject) -> Result<(), Fai
     }
     let target = m.node_name(node);
     let end = call.end()?;
-    let order = Order::prefer(&name, target).of_promoted(promoted).until(end.as_deref());
+    let request = MoveRequest::prefer(&name, target).of_promoted(promoted).until(end.as_deref());
     // Pacemaker removes each earlier constraint in a separate change, which shows in the epoch.
-    order.replaces().into_iter().try_for_each(|id| call.forget(&[id]))?;
-    call.write(&order)?;
+    request.replaces().into_iter().try_for_each(|id| call.forget(&[id]))?;
+    call.write(&request)?;
     if !call.force() || current == Some(node) {
         return Ok(());
     }
@@ -129,15 +129,16 @@ pub(super) fn clear(call: &mut Call<'_>, subject: &Subject) -> Result<(), Failur
     let (m, cib) = (subject.model(), &subject.reading.stored);
     let node = subject.node.map(|node| m.node_name(node));
     let mut ids: Vec<String> = if call.args.has("expired") {
-        let is_meant = |order: &&Order<'_>| {
-            call.args.value("resource").is_none_or(|name| order.resource == name)
-                && node.is_none_or(|node| order.node == node)
-                && (order.promoted || !call.args.has("promoted"))
+        let is_meant = |request: &&MoveRequest<'_>| {
+            call.args.value("resource").is_none_or(|name| request.resource == name)
+                && node.is_none_or(|node| request.node == node)
+                && (request.promoted || !call.args.has("promoted"))
         };
-        moves::expired(cib, &local_now()).iter().filter(is_meant).map(Order::id).collect()
+        moves::expired(cib, &local_now()).iter().filter(is_meant).map(MoveRequest::id).collect()
     } else {
-        let elsewhere = moves::given(cib).filter(|order| call.force() && !order.ban && order.resource == call.name());
-        elsewhere.map(|order| order.id()).chain(moves::to_clear(cib, call.name(), node)).collect()
+        let elsewhere =
+            moves::given(cib).filter(|request| call.force() && !request.ban && request.resource == call.name());
+        elsewhere.map(|request| request.id()).chain(moves::to_clear(cib, call.name(), node)).collect()
     };
     ids.sort();
     ids.dedup();

@@ -5,7 +5,7 @@ use super::locate::is_running;
 use super::wait::{PAUSE, pending, timeout};
 use super::{Call, Subject, find, parameters};
 use crate::failure::{Failure, TOO_LATE};
-use cib_core::cib::moves::Order;
+use cib_core::cib::moves::MoveRequest;
 use cib_core::cib::pairs;
 use cib_core::xml::Document;
 use harness_client::clock::local_now;
@@ -140,7 +140,7 @@ impl Restart<'_, '_> {
 
     fn undo(&mut self) -> Result<(), Failure> {
         match &self.means {
-            StopMethod::Ban { node } => self.call.forget(&[Order::ban(self.call.name(), node).id()]),
+            StopMethod::Ban { node } => self.call.forget(&[MoveRequest::ban(self.call.name(), node).id()]),
             StopMethod::Role { before } => self.set_role(before.clone().as_deref()),
         }
     }
