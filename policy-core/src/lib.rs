@@ -56,7 +56,7 @@ pub use cluster::{
     Cluster, ClusterError, INFINITY, Node, NodeState, Role, Service, StepResult, Time, decode_name, encode_name,
 };
 pub use plan::{
-    Change, Circle, Difference, Misconfiguration, Notice, Omission, Place, Plan, Problem, Shift, Step, Verdict, Why,
+    Change, Cycle, Difference, Misconfiguration, Notice, Omission, Place, Plan, Problem, Shift, Step, Verdict, Why,
 };
 pub use scheduler::model::Cause;
 pub use scheduler::{Error, Options, PlanContext, PrepareError, Schedule, TransitionPlan, plan_transition, prepare};

@@ -1,7 +1,7 @@
 //! Reads and writes the results of operations in the status.
 
 use super::Role;
-use super::agenda::{Agenda, DIGEST};
+use super::active_plan::{ActivePlan, DIGEST};
 use crate::Step;
 use crate::coordinator::controller::{FEATURE_SET, Operation, Record, Report, op_status};
 use crate::coordinator::transition::TransitionKey;
@@ -192,8 +192,8 @@ pub(super) fn role(copy: &mut Copy<'_>, state: XmlNode, service: &str) -> Option
 }
 
 /// The monitors in effect on the nodes that are up, without those of services that a step is changing.
-pub(super) fn monitors(cib: &Document, agenda: &Agenda) -> Vec<Step> {
-    let under_way = Vec::from_iter(agenda.under_way());
+pub(super) fn monitors(cib: &Document, active_plan: &ActivePlan) -> Vec<Step> {
+    let under_way = Vec::from_iter(active_plan.under_way());
     let busy: FxHashSet<_> = under_way.iter().map(|step| (step.service(), step.node())).collect();
     let mut found = Vec::new();
     for state in node_states(cib).filter(|&state| Membership::of(cib, state) == Membership::Up) {

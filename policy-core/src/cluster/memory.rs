@@ -1,6 +1,6 @@
 //! What a cluster knows beyond a real one's CIB. It is kept in an element of the status, which other readers ignore.
 
-use super::agenda::{Agenda, Stage, Task};
+use super::active_plan::{ActivePlan, Stage, Task};
 use super::copies::{List, Lists, SOURCES};
 use super::{ClusterError, Origin};
 use crate::Step;
@@ -27,7 +27,7 @@ pub(super) struct Memory {
     /// The names that were removed, oldest first.
     pub(super) removed: Vec<String>,
     pub(super) replicas: Lists,
-    pub(super) agenda: Agenda,
+    pub(super) active_plan: ActivePlan,
     /// The steps that `begun` has named, and whether a result from before the node was switched off may still come.
     announced: BTreeMap<StepKey, bool>,
     /// By node and service, the digest of the parameters that it may run with, where its history no longer has that.
@@ -65,9 +65,9 @@ impl Memory {
 
     /// Notes that nothing runs on a node any more. The results of its steps under way are overdue from now on.
     pub(super) fn switch_off(&mut self, node: &str) {
-        let interrupted = self.agenda.under_way().filter(|step| step.node() == Some(node));
+        let interrupted = self.active_plan.under_way().filter(|step| step.node() == Some(node));
         self.announced.extend(interrupted.map(|step| (key(&step), true)));
-        self.agenda.leave(node, true);
+        self.active_plan.leave(node, true);
         self.digests.retain(|(other, _), _| other != node);
     }
 
@@ -99,7 +99,7 @@ impl Memory {
             results: top.value("results")?,
             removed: top.all("removed", |it| it.value("name"))?,
             replicas: Lists(top.all("replicas", list)?),
-            agenda: Agenda::new(
+            active_plan: ActivePlan::new(
                 top.all("task", read_task)?,
                 top.text("configuration").unwrap_or_default(),
                 top.text("valid-until").map(|_| top.value("valid-until")).transpose()?,
@@ -111,7 +111,7 @@ impl Memory {
         if let Some(old) = element(cib) {
             cib.remove(old);
         }
-        let is_empty = self.removed.is_empty() && self.replicas.0.is_empty() && self.agenda.is_empty();
+        let is_empty = self.removed.is_empty() && self.replicas.0.is_empty() && self.active_plan.is_empty();
         if is_empty && self.announced.is_empty() && self.origin.is_none() && self.results == 0 {
             return;
         }
@@ -136,10 +136,10 @@ impl Memory {
         for ((node, service), digest) in &self.digests {
             cib.append_with(top, "digest", &[("node", node), ("service", service), ("value", digest)]);
         }
-        if !self.agenda.is_empty() {
-            cib.set_attr(top, "configuration", &self.agenda.configuration);
-            self.agenda.valid_until.iter().for_each(|time| cib.set_attr(top, "valid-until", &time.to_string()));
-            self.agenda.tasks().for_each(|task| write_task(cib, top, task));
+        if !self.active_plan.is_empty() {
+            cib.set_attr(top, "configuration", &self.active_plan.configuration);
+            self.active_plan.valid_until.iter().for_each(|time| cib.set_attr(top, "valid-until", &time.to_string()));
+            self.active_plan.tasks().for_each(|task| write_task(cib, top, task));
         }
     }
 }

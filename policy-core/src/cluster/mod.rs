@@ -1,6 +1,6 @@
 //! A cluster that is described with calls, with the text of `crm configure`, or by its CIB.
 
-mod agenda;
+mod active_plan;
 mod build;
 mod configuration;
 pub mod copies;

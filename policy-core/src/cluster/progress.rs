@@ -1,6 +1,6 @@
 //! The reports of a program that carries out steps.
 
-use super::agenda::{Agenda, DIGEST, Stage};
+use super::active_plan::{ActivePlan, DIGEST, Stage};
 use super::declaration::{Call, Fact};
 use super::error::require;
 use super::history::{self, ERROR, History, Membership, ORIGIN};
@@ -78,7 +78,7 @@ impl Status<'_> {
     pub(super) fn report(&mut self, step: &Step, result: Option<StepResult>, now: i64) -> Result<(), ClusterError> {
         let Some(name) = step.node() else { return require(false, &step.to_string(), "a step that can be taken") };
         let is_gone = |name: &str, is_known: bool| !is_known && self.memory.was_removed(name);
-        let is_planned = self.memory.agenda.has(step);
+        let is_planned = self.memory.active_plan.has(step);
         let has_service = |name| is_planned || self.names.resource(name).is_ok() || self.model.resource(name).is_some();
         if is_gone(name, self.model.node(name).is_some())
             || step.service().is_some_and(|it| is_gone(it, has_service(it)))
@@ -87,16 +87,16 @@ impl Status<'_> {
         }
         let node = self.node(name)?;
         let Some(state) = self.copy.state_of(&self.model, node) else { return Ok(()) };
-        let is_begun = self.memory.agenda.find(step, Stage::Begun).is_some();
+        let is_begun = self.memory.active_plan.find(step, Stage::Begun).is_some();
         if result.is_some() && self.memory.take_overdue(step) && !(is_begun && activates(step.operation())) {
-            self.memory.agenda.offer_again(step);
+            self.memory.active_plan.offer_again(step);
             return Ok(());
         }
         if Membership::of(self.copy.cib, state) == Membership::Down && !is_planned {
             return Ok(());
         }
         self.copy.clock = now;
-        self.memory.agenda.expire(now);
+        self.memory.active_plan.expire(now);
         let is_recurring = !step.interval().is_zero() && !matches!(step, Step::Cancel { .. });
         match result {
             _ if is_begun => {}
@@ -113,7 +113,7 @@ impl Status<'_> {
                         return Ok(());
                     }
                     let action = self.unplanned(step, node, state)?;
-                    self.memory.agenda.add_unplanned(action);
+                    self.memory.active_plan.add_unplanned(action);
                 }
                 if !is_recurring {
                     self.memory.announce(step);
@@ -127,31 +127,31 @@ impl Status<'_> {
 
     /// Whether a step may begin now. If it is one of the next plan, that becomes the current one.
     fn is_ready(&mut self, step: &Step) -> Result<bool, ClusterError> {
-        if self.memory.agenda.is_ready(step) {
+        if self.memory.active_plan.is_ready(step) {
             return Ok(true);
         }
-        Ok(!self.memory.agenda.is_current() && self.follow_next_plan_if(|next| next.is_ready(step))?)
+        Ok(!self.memory.active_plan.is_current() && self.follow_next_plan_if(|next| next.is_ready(step))?)
     }
 
     /// Whether the current plan or the next one has this step. In the second case, that plan becomes the current one.
     fn follow_plan_with(&mut self, step: &Step) -> Result<bool, ClusterError> {
-        let has_step = |agenda: &Agenda| agenda.find(step, Stage::Waiting).is_some();
-        Ok(has_step(&self.memory.agenda) || self.follow_next_plan_if(has_step)?)
+        let has_step = |active_plan: &ActivePlan| active_plan.find(step, Stage::Waiting).is_some();
+        Ok(has_step(&self.memory.active_plan) || self.follow_next_plan_if(has_step)?)
     }
 
-    fn follow_next_plan_if(&mut self, is_wanted: impl Fn(&Agenda) -> bool) -> Result<bool, ClusterError> {
+    fn follow_next_plan_if(&mut self, is_wanted: impl Fn(&ActivePlan) -> bool) -> Result<bool, ClusterError> {
         // The planner reads the replicas from the document.
         self.memory.write(self.copy.cib);
-        let next = self.memory.agenda.with_next_plan(self.copy.cib, self.origin, self.copy.clock)?;
+        let next = self.memory.active_plan.with_next_plan(self.copy.cib, self.origin, self.copy.clock)?;
         let follows = is_wanted(&next);
         if follows {
-            self.memory.agenda = next;
+            self.memory.active_plan = next;
         }
         Ok(follows)
     }
 
     fn begin(&mut self, step: &Step, node: NodeIx, state: XmlNode) {
-        let Some(action) = self.memory.agenda.begin(step) else { return };
+        let Some(action) = self.memory.active_plan.begin(step) else { return };
         match action.element.operation.as_str() {
             // The service may be active from now on, also if the node is lost.
             operation if activates(operation) => {
@@ -165,10 +165,10 @@ impl Status<'_> {
     }
 
     fn end(&mut self, step: &Step, result: StepResult, node: NodeIx, state: XmlNode) {
-        let Some(task) = self.memory.agenda.find(step, Stage::Begun) else { return };
+        let Some(task) = self.memory.active_plan.find(step, Stage::Begun) else { return };
         let (status, rc) = result.codes(&task.action.element.operation, task.action.target_rc());
         let as_expected = rc == task.action.target_rc();
-        let Some(action) = self.memory.agenda.end(step, as_expected) else { return };
+        let Some(action) = self.memory.active_plan.end(step, as_expected) else { return };
         if action.element.kind == ElementKind::Resource && Record::is_recordable(&action.element.operation) {
             self.record(state, &action, history::report(status, rc, self.copy.clock));
             if let (Step::Probe { service, .. }, StepResult::Found(Role::Running)) = (step, result) {
@@ -199,7 +199,7 @@ impl Status<'_> {
 
     /// Records the result of a monitor's check. Like a node, it records only changes.
     fn check(&mut self, step: &Step, result: StepResult, node: NodeIx, state: XmlNode) -> Result<(), ClusterError> {
-        if self.memory.agenda.is_ready(step) || self.monitor(step, state).is_none() && self.is_ready(step)? {
+        if self.memory.active_plan.is_ready(step) || self.monitor(step, state).is_none() && self.is_ready(step)? {
             self.begin(step, node, state);
         }
         let Some((expected, digest, has_failed)) = self.monitor(step, state) else { return Ok(()) };
@@ -209,14 +209,14 @@ impl Status<'_> {
             set(&mut action, "CRM_meta_op_target_rc", &expected.to_string());
             set(&mut action, DIGEST, &digest);
             self.record(state, &action, history::report(status, rc, self.copy.clock));
-            self.memory.agenda.abort();
+            self.memory.active_plan.abort();
         }
         Ok(())
     }
 
     /// Whether a step under way changes the role of this step's service on its node.
     fn is_changing(&self, step: &Step) -> bool {
-        self.memory.agenda.under_way().any(|other| {
+        self.memory.active_plan.under_way().any(|other| {
             let changes = Role::after(other.operation()).is_some() || matches!(other, Step::MigrateTo { .. });
             changes && (other.service(), other.node()) == (step.service(), step.node())
         })

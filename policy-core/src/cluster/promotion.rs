@@ -3,7 +3,7 @@
 //! Only a copy that can have the primary's data gets a score: one that ran when a primary was last seen, or when
 //! the service last ran as a plain one.
 
-use super::agenda::Agenda;
+use super::active_plan::ActivePlan;
 use super::copies::{self, List, Lists, Source};
 use super::error::require;
 use super::history::{self, Membership};
@@ -40,13 +40,19 @@ fn promotable_services(m: &Model) -> BTreeMap<&str, Vec<ResourceIx>> {
 impl Lists {
     /// Notes the copies that run now, if one of them is promoted or the service is plain. One that awaits a probe may
     /// have stopped long ago.
-    pub(super) fn observe(&mut self, copy: &mut Copy<'_>, service: &str, is_promotable: bool, agenda: &Agenda) {
+    pub(super) fn observe(
+        &mut self,
+        copy: &mut Copy<'_>,
+        service: &str,
+        is_promotable: bool,
+        active_plan: &ActivePlan,
+    ) {
         let (mut nodes, mut has_primary) = (Vec::new(), false);
         for state in history::node_states(copy.cib).collect::<Vec<_>>() {
             let role = history::role(copy, state, service);
             if role.is_some_and(|role| role != Role::Stopped) && Membership::of(copy.cib, state) == Membership::Up {
                 let node = copy.cib.attr(state, "uname").unwrap_or_default();
-                if !agenda.has(&Step::Probe { service: service.into(), on: node.into() }) {
+                if !active_plan.has(&Step::Probe { service: service.into(), on: node.into() }) {
                     nodes.push(node.to_owned());
                     has_primary |= role == Some(Role::Promoted);
                 }
@@ -62,7 +68,7 @@ impl Lists {
 
     /// Does that for all services, follows the configuration, and forgets the nodes that are no longer in it. If no
     /// node with the data is left, no copy is promoted.
-    pub(super) fn observe_all(&mut self, copy: &mut Copy<'_>, m: &Model, agenda: &Agenda) {
+    pub(super) fn observe_all(&mut self, copy: &mut Copy<'_>, m: &Model, active_plan: &ActivePlan) {
         let definitions = copies::definitions(copy.cib);
         let leaves = m.top.iter().flat_map(|&top| m.leaves(top)).filter(|&r| !m[r].is(ResourceFlags::REMOVED));
         let services = BTreeMap::from_iter(leaves.map(|r| (displayed_id(m, r), is_promotable(m, r))));
@@ -71,7 +77,7 @@ impl Lists {
         self.0.values_mut().for_each(|list| list.names.retain(|node| m.node(node).is_some()));
         self.update(&defined);
         for (service, definition) in defined {
-            self.observe(copy, &service, services[service.as_str()], agenda);
+            self.observe(copy, &service, services[service.as_str()], active_plan);
             self.0.entry(service).and_modify(|list| list.definition = definition);
         }
     }

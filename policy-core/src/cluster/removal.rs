@@ -28,7 +28,7 @@ pub(super) fn retire_nodes(
             continue;
         }
         let needs_fencing = old.options.fencing_enabled && old[node].unclean() && old[node].is(NodeFlags::SEEN);
-        let is_busy = Memory::read(&before)?.agenda.under_way().any(|step| step.node() == Some(name));
+        let is_busy = Memory::read(&before)?.active_plan.under_way().any(|step| step.node() == Some(name));
         if needs_fencing || is_busy || !services.is_empty() {
             return Err(ClusterError::NodeInUse { name: name.into(), services });
         }

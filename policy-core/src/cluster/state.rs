@@ -3,7 +3,7 @@
 use super::declaration::Fact;
 use super::memory::Memory;
 use super::time::EARLIEST;
-use super::{ClusterError, Origin, StepResult, agenda, fencing, history, promotion, status};
+use super::{ClusterError, Origin, StepResult, active_plan, fencing, history, promotion, status};
 use crate::display::report::Report;
 use crate::display::simulate::{Copy, execute_compact};
 use crate::plan::Progress;
@@ -98,10 +98,11 @@ impl State {
     /// The state when the steps under way have succeeded.
     pub(crate) fn outlook(&self, now: i64) -> Result<State, ClusterError> {
         let mut memory = Memory::read(&self.cib)?;
-        if memory.agenda.is_empty() {
+        if memory.active_plan.is_empty() {
             return Ok(self.clone());
         }
-        let steps = Vec::from_iter(memory.agenda.under_way().filter(|step| history::is_reachable(&self.cib, step)));
+        let steps =
+            Vec::from_iter(memory.active_plan.under_way().filter(|step| history::is_reachable(&self.cib, step)));
         steps.iter().for_each(|step| _ = memory.take_overdue(step));
         let facts =
             Vec::from_iter(steps.into_iter().map(|step| Fact::Step { step, result: Some(StepResult::Ok), now }));
@@ -115,12 +116,12 @@ impl State {
     pub(crate) fn after(&self, m: &Model, graph: &CompactGraph, now: i64) -> Result<(State, Model), ClusterError> {
         let mut cib = Document::clone(&self.cib);
         let mut memory = Memory::read(&cib)?;
-        (memory.agenda, memory.digests) = Default::default();
+        (memory.active_plan, memory.digests) = Default::default();
         execute_compact(&mut Copy::new(&mut cib, now, false), m, graph, &[], &mut Report::new());
         let mut copy = Copy::new(&mut cib, now, false);
         copy.tidy_up(m, Sequence::of(graph).order.iter().map(|&at| &graph.steps[at].action));
         if self.origin.is_described() {
-            memory.replicas.observe_all(&mut copy, m, &memory.agenda);
+            memory.replicas.observe_all(&mut copy, m, &memory.active_plan);
         }
         memory.write(&mut cib);
         let state = State::new(cib, self.origin);
@@ -130,22 +131,22 @@ impl State {
 
     /// Where the execution stands. `fresh` is the plan for the [outlook](Self::outlook), and `input` its document.
     pub(crate) fn progress(&self, fresh: TransitionPlan, input: &Document, now: i64) -> Result<Progress, ClusterError> {
-        let mut agenda = Memory::read(&self.cib)?.agenda;
-        agenda.expire(now);
+        let mut active_plan = Memory::read(&self.cib)?.active_plan;
+        active_plan.expire(now);
         let header = fresh.graph.header.clone();
-        let (under_way, monitors) = (agenda.under_way().collect(), history::monitors(&self.cib, &agenda));
-        let mut stages = crate::plan::stages(&agenda.waiting());
-        if !agenda.is_current() {
+        let (under_way, monitors) = (active_plan.under_way().collect(), history::monitors(&self.cib, &active_plan));
+        let mut stages = crate::plan::stages(&active_plan.waiting());
+        if !active_plan.is_current() {
             stages.extend(crate::plan::stages(&fresh.graph));
         }
-        let ready = if agenda.is_empty() {
+        let ready = if active_plan.is_empty() {
             let is_at_rest = fresh.outstanding(input).is_empty();
-            if is_at_rest { Vec::new() } else { agenda::first_steps(fresh.graph, |_| true) }
+            if is_at_rest { Vec::new() } else { active_plan::first_steps(fresh.graph, |_| true) }
         } else {
-            if !agenda.is_current() {
-                agenda = agenda.with_next_plan(&self.cib, self.origin, now)?;
+            if !active_plan.is_current() {
+                active_plan = active_plan.with_next_plan(&self.cib, self.origin, now)?;
             }
-            agenda.ready(header)
+            active_plan.ready(header)
         };
         Ok(Progress { stages, ready, under_way, monitors })
     }

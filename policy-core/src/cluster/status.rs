@@ -1,6 +1,6 @@
 //! Writes the declared current state into the status section.
 
-use super::agenda::DIGEST;
+use super::active_plan::DIGEST;
 use super::declaration::{Condition, Fact, NodeEvent};
 use super::error::require;
 use super::history::{self, ERROR, History, Membership, ORIGIN, SUCCESS};
@@ -46,7 +46,7 @@ pub(super) fn add_nodes(cib: &mut Document, facts: &[&Fact]) -> Result<(), Clust
 pub(super) fn write(cib: &mut Document, facts: &[&Fact], origin: Origin, now: Option<i64>) -> Result<(), ClusterError> {
     let (model, names) = (Model::read(cib, &Options::at(now.unwrap_or(EARLIEST)))?, Names::of(cib));
     let mut memory = Memory::read(cib)?;
-    memory.agenda.abort_if_reconfigured(cib);
+    memory.active_plan.abort_if_reconfigured(cib);
     let mut copies: FxHashMap<String, Vec<ResourceIx>> = FxHashMap::default();
     for resource in model.top.iter().flat_map(|&top| model.family(top)) {
         copies.entry(model.text(model[resource].xml_id).to_owned()).or_default().push(resource);
@@ -54,15 +54,15 @@ pub(super) fn write(cib: &mut Document, facts: &[&Fact], origin: Origin, now: Op
     let mut status = Status { copy: Copy::new(cib, 0, false), model, names, copies, memory, origin };
     if origin.is_described() {
         status.assume_online();
-        status.memory.replicas.observe_all(&mut status.copy, &status.model, &status.memory.agenda);
+        status.memory.replicas.observe_all(&mut status.copy, &status.model, &status.memory.active_plan);
     }
     for fact in facts {
         if status.write(fact, now)? {
-            status.memory.agenda.abort();
+            status.memory.active_plan.abort();
         }
     }
     if origin.is_described() {
-        status.memory.replicas.observe_all(&mut status.copy, &status.model, &status.memory.agenda);
+        status.memory.replicas.observe_all(&mut status.copy, &status.model, &status.memory.active_plan);
     }
     status.memory.write(status.copy.cib);
     Ok(())
@@ -130,10 +130,10 @@ impl Status<'_> {
             (NodeEvent::Lost, _) => Target::Fail,
             (NodeEvent::Down, _) => Target::Down,
         };
-        self.memory.agenda.abort();
+        self.memory.active_plan.abort();
         match target {
             Target::Down => self.memory.switch_off(self.model.node_name(node)),
-            _ => self.memory.agenda.leave(self.model.node_name(node), false),
+            _ => self.memory.active_plan.leave(self.model.node_name(node), false),
         }
         if target == Target::Up && membership == Membership::Lost {
             self.copy.set_state(state, target, ORIGIN);
@@ -148,7 +148,7 @@ impl Status<'_> {
     /// count as such, unless fencing is off: then they have been taken for stopped since the node was lost.
     fn probe_again(&mut self, node: NodeIx, state: XmlNode) {
         let (cib, on) = (&*self.copy.cib, self.model.node_name(node).to_owned());
-        let steps = self.memory.agenda.under_way().filter(|step| step.node() == Some(&on));
+        let steps = self.memory.active_plan.under_way().filter(|step| step.node() == Some(&on));
         let busy: FxHashSet<_> = steps.filter_map(|step| step.service().map(str::to_owned)).collect();
         let histories = cib.path(state, &["lrm", "lrm_resources"]).into_iter().flat_map(|all| cib.children(all));
         let histories = Vec::from_iter(histories.filter_map(|it| Some((it, cib.id(it)?.to_owned()))));
@@ -161,7 +161,7 @@ impl Status<'_> {
                 self.end_monitors(state, &service);
                 // A service that is no longer configured needs only its stop.
                 if let Ok(probe) = self.unplanned(&Step::Probe { service, on: on.clone() }, node, state) {
-                    self.memory.agenda.add_unplanned(probe);
+                    self.memory.active_plan.add_unplanned(probe);
                 }
             }
         }
@@ -305,7 +305,12 @@ impl Status<'_> {
         history::record(&mut self.copy, state, &action, report, self.memory.results);
         let r = self.copies.get(service).map(|all| all[0]).or_else(|| self.model.resource(service));
         if let Some(r) = r.filter(|&r| self.origin.is_described() && !self.model[r].is(ResourceFlags::REMOVED)) {
-            self.memory.replicas.observe(&mut self.copy, service, is_promotable(&self.model, r), &self.memory.agenda);
+            self.memory.replicas.observe(
+                &mut self.copy,
+                service,
+                is_promotable(&self.model, r),
+                &self.memory.active_plan,
+            );
         }
     }
 }

@@ -12,7 +12,7 @@ mod why;
 pub use change::Change;
 pub(crate) use places::Places;
 pub use places::{Difference, Place, Shift};
-pub use problem::{Circle, Misconfiguration, Omission, Problem};
+pub use problem::{Cycle, Misconfiguration, Omission, Problem};
 pub(crate) use step::stages;
 pub use step::{Notice, Step};
 pub use why::{Verdict, Why};
@@ -100,7 +100,7 @@ impl Plan {
         let model = &transition.model;
 
         let cycles = if stuck.cycles.is_empty() { problem::ordering_cycles(cib) } else { stuck.cycles };
-        let mut problems: Vec<Problem> = cycles.into_iter().map(Problem::Circle).collect();
+        let mut problems: Vec<Problem> = cycles.into_iter().map(Problem::Cycle).collect();
         problems.extend(unfenced.iter().map(|node| Problem::Unfenced { node: node.clone() }));
         problems.extend(problem::unknown_nodes(cib, model).into_iter().chain(problem::configuration_problems(model)));
         problems.extend(problem::services_on_unknown_nodes(cib, model));

@@ -16,8 +16,7 @@ use std::sync::Arc;
 #[non_exhaustive]
 pub enum Problem {
     /// An ordering cycle: none of its steps can be the first.
-    #[doc(alias = "Cycle")]
-    Circle(Circle),
+    Cycle(Cycle),
     /// A constraint from a text or a CIB names a node that the cluster does not have, and has no effect.
     UnknownNode {
         /// The id of the constraint.
@@ -123,25 +122,24 @@ pub enum Omission {
 /// An ordering cycle: steps that wait for each other.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(from = "Vec<String>", into = "Vec<String>")]
-#[doc(alias = "Cycle")]
-pub struct Circle(Arc<[String]>);
+pub struct Cycle(Arc<[String]>);
 
-impl From<Vec<String>> for Circle {
-    fn from(steps: Vec<String>) -> Circle {
-        Circle(steps.into())
+impl From<Vec<String>> for Cycle {
+    fn from(steps: Vec<String>) -> Cycle {
+        Cycle(steps.into())
     }
 }
 
-impl From<Circle> for Vec<String> {
-    fn from(cycle: Circle) -> Vec<String> {
+impl From<Cycle> for Vec<String> {
+    fn from(cycle: Cycle) -> Vec<String> {
         cycle.0.to_vec()
     }
 }
 
-impl Circle {
+impl Cycle {
     /// `None` without steps.
-    pub(super) fn of(steps: impl Iterator<Item = String>) -> Option<Circle> {
-        Some(Circle(steps.collect())).filter(|cycle| !cycle.0.is_empty())
+    pub(super) fn of(steps: impl Iterator<Item = String>) -> Option<Cycle> {
+        Some(Cycle(steps.collect())).filter(|cycle| !cycle.0.is_empty())
     }
 
     /// The steps in words. Each waits for the next, and the last for the first.
@@ -200,7 +198,7 @@ pub(super) fn blocked_services(m: &Model) -> impl Iterator<Item = Problem> {
 
 /// Cycles among order constraints between two resources. They block nothing while their services run, but will at the
 /// next start.
-pub(super) fn ordering_cycles(cib: &Document) -> Vec<Circle> {
+pub(super) fn ordering_cycles(cib: &Document) -> Vec<Cycle> {
     let mut waits: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for order in constraints(cib, "rsc_order").filter(|&n| cib.attr(n, "kind") != Some("Serialize")) {
         let Some((first, then)) = cib.attr(order, "first").zip(cib.attr(order, "then")) else { continue };
@@ -212,10 +210,10 @@ pub(super) fn ordering_cycles(cib: &Document) -> Vec<Circle> {
     let inputs =
         waits.values().map(|firsts| firsts.iter().filter_map(|first| steps.binary_search(&first).ok()).collect());
     let deadlocks = Sequence::new(inputs.collect()).deadlocks;
-    deadlocks.iter().filter_map(|deadlock| Circle::of(deadlock.cycle.iter().map(|&at| steps[at].clone()))).collect()
+    deadlocks.iter().filter_map(|deadlock| Cycle::of(deadlock.cycle.iter().map(|&at| steps[at].clone()))).collect()
 }
 
-impl fmt::Display for Circle {
+impl fmt::Display for Cycle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "ordering cycle: {} after {}", self.0.join(" after "), self.0.first().map_or("", String::as_str))
     }
@@ -233,7 +231,7 @@ impl fmt::Display for Omission {
 impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Problem::Circle(cycle) => cycle.fmt(f),
+            Problem::Cycle(cycle) => cycle.fmt(f),
             Problem::UnknownNode { constraint, node } => {
                 write!(f, "constraint '{constraint}' has no effect: there is no node '{node}'")
             }

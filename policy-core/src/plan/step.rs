@@ -1,6 +1,6 @@
 //! The steps of a plan, in an order in which they can be taken.
 
-use super::Circle;
+use super::Cycle;
 use crate::display::report::displayed_id;
 use crate::scheduler::graph::sequence::Sequence;
 use crate::scheduler::graph::{Action, CompactGraph, ElementKind};
@@ -147,8 +147,8 @@ pub enum Step {
         /// The step.
         step: Box<Step>,
         /// The cycle that it is in or waits for.
-        #[doc(alias = "cycle")]
-        circle: Option<Circle>,
+        #[serde(rename = "circle")]
+        cycle: Option<Cycle>,
     },
 }
 
@@ -321,7 +321,7 @@ pub(crate) fn stages(graph: &CompactGraph) -> Vec<Vec<Step>> {
 /// Ordering cycles, and what they block.
 #[derive(Default)]
 pub(super) struct Stuck {
-    pub(super) cycles: Vec<Circle>,
+    pub(super) cycles: Vec<Cycle>,
     pub(super) steps: Vec<Step>,
     pub(super) actions: BTreeSet<ActionIx>,
 }
@@ -331,12 +331,12 @@ impl Stuck {
         let mut stuck = Stuck::default();
         for actions in cycles {
             let steps = actions.iter().filter_map(Step::of).map(|step| step.to_string());
-            let cycle = Circle::of(steps).or_else(|| Circle::of(actions.iter().map(|it| it.element.key.clone())));
+            let cycle = Cycle::of(steps).or_else(|| Cycle::of(actions.iter().map(|it| it.element.key.clone())));
             let mut open: BTreeSet<_> = actions.iter().map(|it| ActionIx::new(it.element.id as usize - 1)).collect();
             while let Some(a) = open.pop_first() {
                 if m[a].required() && !m[a].runnable() && stuck.actions.insert(a) {
                     open.extend(m[a].after.iter().map(|relation| relation.then));
-                    let never = |step| Step::Never { step: Box::new(step), circle: cycle.clone() };
+                    let never = |step| Step::Never { step: Box::new(step), cycle: cycle.clone() };
                     stuck.steps.extend(Step::of_blocked(m, a).map(never));
                 }
             }
@@ -370,8 +370,8 @@ impl fmt::Display for Step {
             Step::ShutDown { node } => write!(f, "shut down {node}"),
             Step::Custom { operation, service: Some(service), on, .. } => write!(f, "{operation} {service} on {on}"),
             Step::Custom { operation, service: None, on, .. } => write!(f, "{operation} {on}"),
-            Step::Never { step, circle: Some(cycle) } => write!(f, "can never {step}: {cycle}"),
-            Step::Never { step, circle: None } => write!(f, "can never {step}: it waits for something impossible"),
+            Step::Never { step, cycle: Some(cycle) } => write!(f, "can never {step}: {cycle}"),
+            Step::Never { step, cycle: None } => write!(f, "can never {step}: it waits for something impossible"),
         }
     }
 }

@@ -44,13 +44,12 @@ impl Formats {
     }
 
     /// The version mismatch, if any, that keeps a node with this feature set from joining or coordinating.
-    #[doc(alias = "version_mismatch")]
-    pub fn misfit(&self, other: &FeatureSet) -> Option<Misfit> {
+    pub fn version_mismatch(&self, other: &FeatureSet) -> Option<VersionMismatch> {
         let theirs = other.format();
         if theirs < self.oldest {
-            Some(Misfit::TooNew { oldest: self.oldest, theirs })
+            Some(VersionMismatch::TooNew { oldest: self.oldest, theirs })
         } else if theirs < self.confirmed {
-            Some(Misfit::TooOld { theirs, confirmed: self.confirmed })
+            Some(VersionMismatch::TooOld { theirs, confirmed: self.confirmed })
         } else {
             None
         }
@@ -75,8 +74,7 @@ impl Controller {
 /// A version mismatch: why two nodes cannot be members of one cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-#[doc(alias = "VersionMismatch")]
-pub enum Misfit {
+pub enum VersionMismatch {
     /// The other node does not support the confirmed format.
     TooOld {
         /// The joining node's newest format.
@@ -93,15 +91,15 @@ pub enum Misfit {
     },
 }
 
-impl fmt::Display for Misfit {
+impl fmt::Display for VersionMismatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Misfit::TooOld { theirs, confirmed } => write!(
+            VersionMismatch::TooOld { theirs, confirmed } => write!(
                 f,
                 "its release speaks message format {theirs} at most, and the cluster was upgraded to format \
                  {confirmed}: install the release of the other nodes there, then start it again"
             ),
-            Misfit::TooNew { oldest, theirs } => write!(
+            VersionMismatch::TooNew { oldest, theirs } => write!(
                 f,
                 "its release speaks message format {theirs} at most, and this one {oldest} at least: upgrade it to a \
                  release in between first"

@@ -112,7 +112,7 @@ impl Controller {
                 // A node with an incompatible release ends by itself. If it has just started, no resources run on it;
                 // fencing it would only make it start, be refused and be fenced again.
                 let was_away = matches!(peer.expected, None | Some(Expected::Down)) && !self.rounds.has_led(*from);
-                let harmless = was_away && self.compatibility.formats().misfit(feature_set).is_some();
+                let harmless = was_away && self.compatibility.formats().version_mismatch(feature_set).is_some();
                 peer.set_phase(JoinPhase::Nack);
                 peer.expected = Some(if harmless { Expected::Down } else { Expected::Banned });
                 let node = peer.name.clone();
@@ -142,7 +142,7 @@ impl Controller {
         } else if !self.me.feature_set.admits(features) {
             "its feature set is incompatible"
         } else {
-            return self.compatibility.formats().misfit(features).map(|mismatch| mismatch.to_string());
+            return self.compatibility.formats().version_mismatch(features).map(|mismatch| mismatch.to_string());
         };
         Some(why.to_owned())
     }

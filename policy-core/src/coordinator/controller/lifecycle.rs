@@ -4,8 +4,8 @@ use super::fsa::{Act, Input};
 use super::probe_pipeline::is_probe_rejection;
 use super::record::is_notification;
 use super::{
-    Abort, ActionRef, Alert, CibWrite, Controller, Event, ExitReason, Expected, JoinPhase, Membership, Message, Misfit,
-    NodeId, Output, Peer, Receiver, Report, State, Timer, WriteEnd, status,
+    Abort, ActionRef, Alert, CibWrite, Controller, Event, ExitReason, Expected, JoinPhase, Membership, Message, NodeId,
+    Output, Peer, Receiver, Report, State, Timer, VersionMismatch, WriteEnd, status,
 };
 use crate::coordinator::attributes;
 use std::time::Duration;
@@ -349,9 +349,9 @@ impl Controller {
             Message::Vote(ballot) | Message::NoVote(ballot) => self.count_vote(now, from, &ballot),
             Message::JoinAnnounce => self.machine.append_message(Input::NodeJoin, from, message),
             Message::JoinOffer { ref feature_set, .. } => {
-                match self.compatibility.formats().misfit(feature_set) {
+                match self.compatibility.formats().version_mismatch(feature_set) {
                     // It has become coordinator of nodes that did not know the confirmed format.
-                    Some(Misfit::TooOld { .. }) => self.machine.append(Input::Election),
+                    Some(VersionMismatch::TooOld { .. }) => self.machine.append(Input::Election),
                     None if feature_set.admits(&self.me.feature_set) => {
                         self.machine.append_message(Input::JoinOffer, from, message);
                     }

@@ -98,7 +98,7 @@ pub(crate) use election_answers::Answers;
 pub use event::{ActionEnd, Event};
 pub use feature::FeatureSet;
 pub use fencing::{FencingOutcome, FencingRequest};
-pub use formats::{Formats, Misfit};
+pub use formats::{Formats, VersionMismatch};
 pub use fsa::State;
 pub use identity::{FEATURE_SET, Identity};
 pub use lifecycle::View;

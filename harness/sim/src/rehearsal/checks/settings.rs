@@ -91,7 +91,7 @@ pub(in crate::rehearsal) fn rejected(cib: &Document, date: i64) -> Vec<Cause> {
     let errors = model.into_iter().flat_map(|m| m.messages).filter(|it| it.level == Level::ConfigError);
     let plan = policy_core::Cluster::from_cib(cib).and_then(|cluster| cluster.plan(date));
     let problems = plan.iter().flat_map(|plan| plan.problems()).filter_map(|problem| match problem {
-        Problem::Circle(_) => Some(Cause::new(problem.to_string())),
+        Problem::Cycle(_) => Some(Cause::new(problem.to_string())),
         Problem::UnknownNode { .. } => Some(Cause::note(problem.to_string())),
         _ => None,
     });

@@ -39,7 +39,7 @@ pub(super) enum Stage {
 #[derive(Clone, Debug)]
 pub(super) struct Task {
     pub(super) action: Action,
-    /// The lower numbers of the tasks that it waits for. Those that are no longer on the agenda have ended.
+    /// The lower numbers of the tasks that it waits for. Those that are no longer in the plan have ended.
     pub(super) inputs: Vec<u32>,
     pub(super) priority: i32,
     pub(super) stage: Stage,
@@ -48,7 +48,7 @@ pub(super) struct Task {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Agenda {
+pub(super) struct ActivePlan {
     tasks: BTreeMap<u32, Task>,
     by_step: FxHashMap<Step, Vec<u32>>,
     /// The digest of the configuration for which the tasks were planned.
@@ -66,11 +66,11 @@ fn configuration_digest(cib: &Document) -> String {
     cib.child(cib.root(), "configuration").map(|it| digest::versioned_of(cib, it)).unwrap_or_default()
 }
 
-impl Agenda {
-    pub(super) fn new(tasks: Vec<Task>, configuration: String, valid_until: Option<i64>) -> Agenda {
-        let mut agenda = Agenda { configuration, valid_until, ..Agenda::default() };
-        tasks.into_iter().for_each(|task| agenda.insert(task));
-        agenda
+impl ActivePlan {
+    pub(super) fn new(tasks: Vec<Task>, configuration: String, valid_until: Option<i64>) -> ActivePlan {
+        let mut active_plan = ActivePlan { configuration, valid_until, ..ActivePlan::default() };
+        tasks.into_iter().for_each(|task| active_plan.insert(task));
+        active_plan
     }
 
     pub(super) fn tasks(&self) -> impl Iterator<Item = &Task> {
@@ -212,8 +212,8 @@ impl Agenda {
         }
     }
 
-    /// The agenda with a new plan in place of the current one. That leaves out what depends on the remaining tasks.
-    pub(super) fn with_next_plan(&self, cib: &Document, origin: Origin, now: i64) -> Result<Agenda, ClusterError> {
+    /// A copy with a new plan in place of the current one. That leaves out what depends on the remaining tasks.
+    pub(super) fn with_next_plan(&self, cib: &Document, origin: Origin, now: i64) -> Result<ActivePlan, ClusterError> {
         let mut next = self.clone();
         next.abort();
         let is_awaited = |action: &&Action| Step::of(action).is_some_and(|step| history::is_reachable(cib, &step));
