@@ -219,7 +219,7 @@ use store::{Found, Store};
 use thiserror::Error;
 use tokio::sync::oneshot;
 use totem_core::link::Settings;
-use totem_core::member::STOCK;
+use totem_core::member::RESERVED_SEQUENCES;
 use totem_core::services::{self, Timing, typed as codec};
 use totem_core::wire::NodeId;
 
@@ -397,7 +397,7 @@ fn open(config: &Config, home: InitialAddresses) -> Result<Handle, JoinError> {
             let (store, mut found) = Store::open(path, &config.cluster)?;
             found.ring = found.ring.max(least);
             // Reserve sequence numbers on disk before using any, so that none is reused after a crash.
-            let reserved = store.reserve_rings(found.ring + STOCK)?;
+            let reserved = store.reserve_rings(found.ring + RESERVED_SEQUENCES)?;
             (Some(store), found, reserved)
         }
     };

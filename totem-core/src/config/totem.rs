@@ -127,8 +127,8 @@ impl Crypto {
 pub enum CryptoModel {
     /// Corosync's encryption, with any of its libraries. `crypto_cipher` and `crypto_hash` select the algorithms.
     #[default]
-    #[doc(alias = "Corosync")]
-    Stock,
+    #[cfg_attr(feature = "serde", serde(rename = "Stock"))]
+    Corosync,
     /// Native encryption, for clusters without other nodes. It is always on, and rejects recorded packets.
     Metronome,
 }
@@ -137,7 +137,7 @@ impl CryptoModel {
     /// Native encryption has fixed algorithms. To turn them off is an error, and to name one has no effect.
     fn read(map: &Cmap, warnings: &mut Vec<Warning>) -> Result<CryptoModel, Invalid> {
         if map.get_str("totem.crypto_model") != Some("metronome") {
-            return Ok(CryptoModel::Stock);
+            return Ok(CryptoModel::Corosync);
         }
         for key in ["totem.crypto_cipher", "totem.crypto_hash"] {
             match map.get_str(key) {

@@ -1,7 +1,7 @@
 //! The connected clients: their requests that wait, and what goes back to them.
 
 use super::reply::{self, Answer, Event};
-use super::{Guests, Message, Request, Service};
+use super::{AccessList, Message, Request, Service};
 use crate::config::{Cmap, CsError, Value};
 use crate::quorum::{Level, LogLine};
 use std::collections::{BTreeMap, VecDeque};
@@ -50,7 +50,7 @@ pub enum Output {
     /// Whether clients are to keep their multicasts for now, because the ring changes [CI-6].
     Hold(bool),
     /// From now on these may connect.
-    Guests(Guests),
+    AccessList(AccessList),
     /// A client has asked to act as the quorum device, and may. One of the driver's own must not vote any more.
     Device,
     /// A line for the log.

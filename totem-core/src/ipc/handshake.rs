@@ -61,16 +61,15 @@ pub enum Refusal {
 
 /// The access control list: who may connect [CI-3.1]. The default admits nobody.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[doc(alias = "acl")]
-pub struct Guests {
+pub struct AccessList {
     ready: bool,
     users: BTreeSet<u32>,
     groups: BTreeSet<u32>,
 }
 
-impl Guests {
+impl AccessList {
     /// Those whom the keys `uidgid.*` name.
-    pub(super) fn of(keys: &Cmap, ready: bool) -> Guests {
+    pub(super) fn of(keys: &Cmap, ready: bool) -> AccessList {
         let named = |kind: &str| {
             let mut ids = BTreeSet::new();
             for prefix in [format!("uidgid.{kind}."), format!("uidgid.config.{kind}.")] {
@@ -79,7 +78,7 @@ impl Guests {
             }
             ids
         };
-        Guests { ready, users: named("uid"), groups: named("gid") }
+        AccessList { ready, users: named("uid"), groups: named("gid") }
     }
 
     /// Checks a client by its effective user and group.

@@ -3,7 +3,7 @@
 //!
 //! A [`Server`] runs alongside a [`Member`](crate::Member). The driver passes in connections, their [requests](Request)
 //! and the member's outputs, and sends the server's [messages](Message) back. The driver implements the transport
-//! ([CI-4]); [`Guests`] says who may connect. All layouts are those of 64-bit little-endian machines.
+//! ([CI-4]); [`AccessList`] says who may connect. All layouts are those of 64-bit little-endian machines.
 //!
 //! In each iteration of its event loop the driver
 //!
@@ -29,7 +29,7 @@ mod votequorum;
 pub use cfg::{LinkState, NodeStatus};
 pub use clients::{ClientId, Output, Peer, RECEIPT};
 pub use cmap::KeyStore;
-pub use handshake::{Guests, HELLO, Refusal, Service, is_hello, welcome};
+pub use handshake::{AccessList, HELLO, Refusal, Service, is_hello, welcome};
 pub use reply::Message;
 pub use request::{MAX_MESSAGE, Malformed, Request};
 pub use server::{Server, Status};

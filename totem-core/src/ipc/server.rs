@@ -8,7 +8,7 @@ use super::quorum::Quorum;
 use super::reply::Answer;
 use super::request::{self, Body};
 use super::votequorum::Votequorum;
-use super::{ClientId, Guests, KeyStore, Output, Peer, Request};
+use super::{AccessList, ClientId, KeyStore, Output, Peer, Request};
 use crate::config::CsError;
 use crate::member::{self, Member};
 use std::collections::VecDeque;
@@ -86,7 +86,7 @@ impl Server {
         Server { cpg: Cpg::without_pacemaker(), ..Server::default() }
     }
 
-    /// A client that [`Guests`] has admitted is connected.
+    /// A client that [`AccessList`] has admitted is connected.
     pub fn handle_connect(&mut self, id: ClientId, peer: Peer) {
         self.cpg.expect(id, &peer);
         self.clients.add(id, peer);
@@ -212,7 +212,7 @@ impl Server {
             self.maps.tell(&change, &mut self.clients);
         }
         if std::mem::take(&mut self.guests_changed) {
-            self.clients.outputs.push_back(Output::Guests(Guests::of(store.keys(), self.ready)));
+            self.clients.outputs.push_back(Output::AccessList(AccessList::of(store.keys(), self.ready)));
         }
     }
 

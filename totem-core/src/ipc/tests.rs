@@ -165,9 +165,11 @@ impl Node {
         self.take(id, false).iter().map(|response| word(response, 16)).collect()
     }
 
-    fn guests(&self) -> Guests {
-        let guests = |output: &Output| if let Output::Guests(guests) = output { Some(guests.clone()) } else { None };
-        self.outputs.iter().rev().find_map(guests).unwrap_or_default()
+    fn access_list(&self) -> AccessList {
+        let access_list = |output: &Output| {
+            if let Output::AccessList(access_list) = output { Some(access_list.clone()) } else { None }
+        };
+        self.outputs.iter().rev().find_map(access_list).unwrap_or_default()
     }
 }
 
@@ -190,17 +192,17 @@ fn sizes_that_no_library_sends_are_malformed_and_nonsense_gets_an_error() {
 #[test]
 fn root_and_those_named_may_connect_once_there_is_a_ring() {
     let mut node = Node::new(Server::new());
-    assert_eq!(node.guests().admit(0, 0), Err(Refusal::TryAgain));
+    assert_eq!(node.access_list().admit(0, 0), Err(Refusal::TryAgain));
     node.run(1);
     let admitted =
-        |node: &Node| [(0, 5), (5, 0), (7, 5), (5, 7), (5, 8)].map(|(u, g)| node.guests().admit(u, g).is_ok());
+        |node: &Node| [(0, 5), (5, 0), (7, 5), (5, 7), (5, 8)].map(|(u, g)| node.access_list().admit(u, g).is_ok());
     assert_eq!(admitted(&node), [true, true, true, false, false]);
     let id = node.connect(Service::Cmap, 0);
     node.send(id, &named(0, 297, b"uidgid.gid.8", &[(280, &[1]), (288, &[2]), (296, &[1])]));
     node.run(1);
     std::assert_matches!(
         node.outputs[..],
-        [.., Output::Guests(_), Output::Response(..)],
+        [.., Output::AccessList(_), Output::Response(..)],
         "who is answered can rely on it"
     );
     assert_eq!(admitted(&node), [true, true, true, false, true]);

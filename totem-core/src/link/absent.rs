@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::anomaly::Unusable;
-use super::{Anomaly, Contacts, Lapse, Output};
+use super::{Anomaly, Contacts, Output, VmEvent};
 use crate::config::Config;
 use crate::wire::NodeId;
 
@@ -77,7 +77,7 @@ impl Knet {
         match *self {}
     }
 
-    pub(crate) fn take_lapse(&mut self) -> Option<Lapse> {
+    pub(crate) fn take_vm_event(&mut self) -> Option<VmEvent> {
         match *self {}
     }
 

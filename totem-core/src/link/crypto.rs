@@ -228,15 +228,14 @@ impl Protection {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Guard {
     /// Corosync's encryption.
-    #[doc(alias = "Corosync")]
-    Stock(Protection),
+    Corosync(Protection),
     /// Metronome's native encryption.
     Own(Secret),
 }
 
 impl From<Protection> for Guard {
     fn from(protection: Protection) -> Self {
-        Guard::Stock(protection)
+        Guard::Corosync(protection)
     }
 }
 
@@ -250,14 +249,14 @@ impl Guard {
     /// The key's name, which only native encryption has.
     pub(super) fn name(&self) -> Option<u32> {
         match self {
-            Guard::Stock(_) => None,
+            Guard::Corosync(_) => None,
             Guard::Own(secret) => Some(secret.name()),
         }
     }
 
     pub(super) fn overhead(&self) -> Overhead {
         match self {
-            Guard::Stock(p) => Overhead::new(p.salt_len() as u32, p.hash_len() as u32, p.salt_len() as u32),
+            Guard::Corosync(p) => Overhead::new(p.salt_len() as u32, p.hash_len() as u32, p.salt_len() as u32),
             Guard::Own(_) => Overhead::new(sealed::PREFIX as u32, sealed::TAG as u32, 0),
         }
     }
@@ -347,7 +346,7 @@ impl Slots {
         let mut refused = Refused::OtherKey;
         for (slot, guard) in order.filter_map(|slot| Some((slot + 1, self.loaded[slot].as_ref()?))) {
             let opened = match guard {
-                Guard::Stock(protection) => protection.open(packet).map(Opened::Corosync),
+                Guard::Corosync(protection) => protection.open(packet).map(Opened::Corosync),
                 Guard::Own(secret) => {
                     secret.open(&mut self.keys, packet).map(|(envelope, clear)| Opened::Native(envelope, clear))
                 }

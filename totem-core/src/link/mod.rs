@@ -41,7 +41,7 @@ pub use crypto::{Guard, KEY_LENGTH, KeyTooShort, Protection, Refused};
 pub use introduction::{Contacts, Introduction};
 #[cfg(feature = "links")]
 pub use knet::{Knet, LinkStatus, Refusals, Settings};
-pub use output::{Lapse, Output};
+pub use output::{Output, VmEvent};
 #[cfg(feature = "links")]
 pub use packet::{Body, Data, Heartbeat, Packet, PacketError};
 #[cfg(feature = "links")]

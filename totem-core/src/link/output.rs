@@ -11,14 +11,11 @@ use crate::wire::NodeId;
 /// A VM pause or snapshot rollback of this machine, detected from its peers' packets. [SV-12.10]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-#[doc(alias = "vm_pause", alias = "snapshot_rollback")]
-pub enum Lapse {
+pub enum VmEvent {
     /// A VM pause or live migration, which stopped the local clocks for at least this long by a peer's clock.
-    #[doc(alias = "Pause")]
-    Standstill(Duration),
+    Pause(Duration),
     /// A snapshot rollback. The random number identifies the new incarnation.
-    #[doc(alias = "Rollback")]
-    SetBack(u64),
+    Rollback(u64),
 }
 
 /// An action for the driver, or a notification, in order.

@@ -198,8 +198,9 @@ impl Packet {
     }
 }
 
-/// Marks a timestamp that carries the sender's port for [liveness connections](super::Knet::offer_lifelines). Corosync
-/// has the upper half of a nanosecond count there, or on big-endian machines the lower, which never begins like this.
+/// Marks a timestamp that carries the sender's port for [liveness connections](super::Knet::set_liveness_ports).
+/// Corosync has the upper half of a nanosecond count there, or on big-endian machines the lower, which never begins
+/// like this.
 const LIVENESS_MARK: [u8; 2] = [0xff, 0xff];
 
 /// The time stamp of a ping.

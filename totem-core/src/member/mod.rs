@@ -12,29 +12,29 @@
 
 mod config;
 mod connectivity;
+mod detectors;
 mod fast_path;
 mod lists;
 mod output;
 mod reconfiguration;
 mod reservation;
 mod route;
-mod signs;
 
 pub use config::{Config, Identity, LinkIx, Peer, Transport, Voting};
 pub use connectivity::{BAD_PATHS, EXCLUSIONS, Exclusion, PathFault};
-pub use fast_path::ShortWay;
+pub use detectors::FailureDetectors;
+pub use fast_path::FastPathStats;
 pub(crate) use fast_path::Signal;
 pub use lists::{DIFFERENCES, Difference, Listed, Lists, NodeList, Symptom, Unreachable};
 pub use output::{GroupChange, Output, QuorumChange};
 pub use reconfiguration::NewConfig;
-pub use reservation::STOCK;
-pub use signs::Signs;
+pub use reservation::RESERVED_SEQUENCES;
 
 use crate::config::CsError;
 use crate::control::{ConfigVersions, Control};
 use crate::deadlines::earliest;
 use crate::groups::{ConnectionId, GroupName, Groups};
-use crate::link::{Knet, Lapse};
+use crate::link::{Knet, VmEvent};
 use crate::quorum::{QuorumView, VoteQuorum};
 use crate::ring::{self, Guarantee, Ring};
 use crate::sync::{Service, ServiceId, Synchroniser};
@@ -139,7 +139,7 @@ pub struct Member {
     unlisted: u64,
     /// When to announce this ring to hosts that have just become reachable.
     announce_at: Option<Duration>,
-    signs: Signs,
+    detectors: FailureDetectors,
     /// Hosts that are silent, and when they count as gone.
     silent: BTreeMap<NodeId, Duration>,
     /// The addresses of nodes that are in no node list, learnt from their messages to the group.
@@ -222,7 +222,7 @@ impl Member {
             transitional: None,
             unlisted: 0,
             announce_at: None,
-            signs: Signs::default(),
+            detectors: FailureDetectors::default(),
             silent: BTreeMap::new(),
             heard: BTreeMap::new(),
             links,
@@ -284,8 +284,8 @@ impl Member {
     }
 
     /// The machine of a member has closed a connection that lasts as long as the member's processes do
-    /// ([liveness connections](Knet::lifelines)). If it answers no more, it has ended, which counts with
-    /// [`Signs::closed_ports`].
+    /// ([liveness connections](Knet::liveness_endpoints)). If it answers no more, it has ended, which counts with
+    /// [`FailureDetectors::closed_ports`].
     pub fn handle_hang_up(&mut self, now: Duration, member: NodeId) {
         self.now = now;
         if let Some(links) = &mut self.links {
@@ -296,7 +296,7 @@ impl Member {
     /// Treats hosts as gone that have ended, or have not answered for long enough.
     fn write_off_silent(&mut self) {
         while let Some(host) = self.links.as_mut().and_then(Knet::ended) {
-            if self.signs.closed_ports {
+            if self.detectors.closed_ports {
                 self.ring.write_off(self.now, host);
             }
         }
@@ -312,16 +312,15 @@ impl Member {
     }
 
     /// Selects the failure detectors that act before the token timeout.
-    #[doc(alias = "failure_detector")]
-    pub fn heed(&mut self, signs: Signs) {
-        self.signs = signs;
+    pub fn set_failure_detectors(&mut self, detectors: FailureDetectors) {
+        self.detectors = detectors;
         self.watch_links();
     }
 
     /// Watches hosts closely if that counts.
     fn watch_links(&mut self) {
         if let Some(links) = &mut self.links {
-            links.watch(self.signs.no_answer && self.ring.is_of_one_kind());
+            links.watch(self.detectors.no_answer && self.ring.is_of_one_kind());
         }
     }
 
@@ -495,10 +494,9 @@ impl Member {
     }
 
     /// The VM pause or snapshot rollback that the links have detected since the last call. Pass it to code that relies
-    /// on the clock or on memory, such as [`Services::handle_lapse`](crate::services::Services::handle_lapse).
-    #[doc(alias = "vm_pause", alias = "snapshot_rollback")]
-    pub fn take_lapse(&mut self) -> Option<Lapse> {
-        self.links.as_mut().and_then(Knet::take_lapse)
+    /// on the clock or on memory, such as [`Services::handle_vm_event`](crate::services::Services::handle_vm_event).
+    pub fn take_vm_event(&mut self) -> Option<VmEvent> {
+        self.links.as_mut().and_then(Knet::take_vm_event)
     }
 
     /// Calls the configuration service.

@@ -6,9 +6,8 @@
 use super::{Member, Output};
 use std::collections::VecDeque;
 
-/// How many ring sequence numbers are [reserved](Member::keep_stock) at a time.
-#[doc(alias = "reserve")]
-pub const STOCK: u64 = 256;
+/// How many ring sequence numbers are [reserved](Member::reserve_sequences) at a time.
+pub const RESERVED_SEQUENCES: u64 = 256;
 /// The most datagrams that wait for the disk. Beyond that the oldest are dropped, as on a busy network.
 const HELD: usize = 1024;
 
@@ -26,8 +25,7 @@ impl Member {
     ///
     /// `stored` is on disk, and `used` is the highest sequence that the member may have used. A second call changes
     /// nothing. This includes [`rely_on_storage`](Self::rely_on_storage).
-    #[doc(alias = "reserve")]
-    pub fn keep_stock(&mut self, used: u64, stored: u64) {
+    pub fn reserve_sequences(&mut self, used: u64, stored: u64) {
         self.rely_on_storage();
         if self.reservation.is_none() {
             self.reservation = Some(Reservation::new(stored));
@@ -35,13 +33,12 @@ impl Member {
         }
     }
 
-    /// Whether ring sequence numbers are [reserved](Self::keep_stock) in advance.
-    #[doc(alias = "reserve")]
-    pub fn keeps_stock(&self) -> bool {
+    /// Whether ring sequence numbers are [reserved](Self::reserve_sequences) in advance.
+    pub fn reserves_sequences(&self) -> bool {
         self.reservation.is_some()
     }
 
-    /// Reports that a ring sequence number is durable. Needed only if they are [reserved](Self::keep_stock).
+    /// Reports that a ring sequence number is durable. Needed only if they are [reserved](Self::reserve_sequences).
     pub fn handle_stored(&mut self, sequence: u64) {
         if let Some(reservation) = &mut self.reservation {
             reservation.note_stored(sequence);
@@ -91,8 +88,8 @@ impl Reservation {
         if sequence > self.stored {
             self.wanted = Some(sequence);
         }
-        (sequence.saturating_add(STOCK / 2) > self.asked).then(|| {
-            self.asked = sequence.saturating_add(STOCK);
+        (sequence.saturating_add(RESERVED_SEQUENCES / 2) > self.asked).then(|| {
+            self.asked = sequence.saturating_add(RESERVED_SEQUENCES);
             self.asked
         })
     }

@@ -92,7 +92,7 @@ impl Member {
                     if self.ring.members().contains(&host) {
                         self.check_paths();
                     }
-                    if self.signs.silence && self.links.as_ref().is_some_and(|links| !links.may_be_isolated()) {
+                    if self.detectors.silence && self.links.as_ref().is_some_and(|links| !links.may_be_isolated()) {
                         self.silent.insert(host, self.now + self.ring.config().timers.token / GRACE);
                     }
                 }

@@ -10,8 +10,8 @@ impl VoteQuorum {
     /// [QG-2.13]. `from` announces node `node`.
     pub(super) fn handle_node_info(&mut self, from: NodeId, node: NodeId, votes: u32, expected: u32, flags: Flags) {
         if node == DEVICE {
-            if let Some(electors) = self.electors.as_mut().filter(|_| self.in_round) {
-                electors.note_announcement(from, expected, flags);
+            if let Some(custom) = self.custom.as_mut().filter(|_| self.in_round) {
+                custom.note_announcement(from, expected, flags);
             }
             self.handle_device_info(from, votes);
             return;

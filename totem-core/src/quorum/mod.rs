@@ -9,10 +9,10 @@
 mod agreement;
 pub mod arbiter;
 mod calculator;
+mod custom;
 mod device;
 mod device_slot;
 mod disk;
-mod electors;
 mod fixed;
 mod log;
 mod messages;

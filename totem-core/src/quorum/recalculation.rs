@@ -46,8 +46,8 @@ impl VoteQuorum {
         let replaced = by_nodes.then_some(count).filter(|count| *count > 0);
         let change = Change { may_fall, expected: replaced };
         let mut result = threshold(&self.electorate(&self.records.voters()), change);
-        if let Some(electors) = &self.electors {
-            result.quorum = electors.threshold();
+        if let Some(custom) = &self.custom {
+            result.quorum = custom.threshold();
         }
         self.threshold = result.quorum;
         if let Some(expected) = replaced {
@@ -78,7 +78,7 @@ impl VoteQuorum {
             members: &members,
             master_wins: self.device.master_wins && self.records.members().any(|r| r.flags.has(claims)),
         };
-        let decision = self.electors.as_ref().map_or_else(|| decide(&situation), |electors| electors.decide(&members));
+        let decision = self.custom.as_ref().map_or_else(|| decide(&situation), |custom| custom.decide(&members));
         match decision {
             Decision::Waiting => {
                 let expected = self.awaited_votes();

@@ -12,7 +12,7 @@ impl VoteQuorum {
     /// [`CsError::InvalidParam`] if more votes are present than that, or if it would end quorum.
     /// [`CsError::NotSupported`] if a [`Quorum`](super::Quorum) decides.
     pub fn set_expected(&mut self, votes: u32) -> Result<(), CsError> {
-        if self.electors.is_some() {
+        if self.custom.is_some() {
             return Err(CsError::NotSupported);
         }
         let voters = self.records.voters();
@@ -40,7 +40,7 @@ impl VoteQuorum {
     /// [`CsError::NameNotFound`] for an unknown node, [`CsError::InvalidParam`] if it would end quorum or halve it.
     /// [`CsError::NotSupported`] if a [`Quorum`](super::Quorum) decides, or the member is that of a whole node.
     pub fn set_votes(&mut self, node: NodeId, votes: u32) -> Result<(), CsError> {
-        if self.electors.is_some() || self.has_fixed_votes {
+        if self.custom.is_some() || self.has_fixed_votes {
             return Err(CsError::NotSupported);
         }
         let node = if node.0 == 0 { self.me } else { node };
@@ -73,7 +73,7 @@ impl VoteQuorum {
     /// The configuration changed at run time [QG-2.16]. Not to be called while a reload is in progress. A
     /// [`Quorum`](super::Quorum) changes only with [`Member::reconfigure`](crate::Member::reconfigure).
     pub fn reconfigure(&mut self, section: &QuorumSection, roster: Option<Roster>) {
-        if self.electors.is_some() {
+        if self.custom.is_some() {
             return;
         }
         let mut log = Vec::new();

@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use super::electors::Electors;
+use super::custom::CustomQuorum;
 use super::log::{Level, LogLine};
 use super::records::Records;
 use super::{Flags, History, Info, Message, NodeState, Options, Output, Record, SUBSYSTEM, TieBreaker};
@@ -31,7 +31,7 @@ pub struct VoteQuorum {
     pub(super) agreement: Option<super::agreement::Agreement>,
     pub(super) has_fixed_votes: bool,
     /// If present, it decides instead of Corosync's rules.
-    pub(super) electors: Option<Electors>,
+    pub(super) custom: Option<CustomQuorum>,
     pub(super) barrier: u32,
     pub(super) tracked: u32,
     pub(super) waiting: bool,
@@ -49,7 +49,7 @@ impl VoteQuorum {
         Self::start(me, options, tracked, None)
     }
 
-    pub(super) fn start(me: NodeId, options: Options, tracked: u32, electors: Option<Electors>) -> Self {
+    pub(super) fn start(me: NodeId, options: Options, tracked: u32, custom: Option<CustomQuorum>) -> Self {
         let mut records = Records::default();
         let (own, _) = records.entry(me);
         own.state = NodeState::Member;
@@ -68,7 +68,7 @@ impl VoteQuorum {
             history: History::default(),
             agreement: None,
             has_fixed_votes: false,
-            electors,
+            custom,
             barrier: options.expected_votes,
             tracked,
             waiting: options.wait_for_all,
@@ -126,8 +126,8 @@ impl VoteQuorum {
 
     /// Whether quorum still counts for the messages of a transitional configuration of these members.
     pub(crate) fn holds_among(&self, members: &[NodeId]) -> bool {
-        if let Some(electors) = &self.electors {
-            return electors.decide(members).is_quorate();
+        if let Some(custom) = &self.custom {
+            return custom.decide(members).is_quorate();
         }
         let present = self.records.members().filter(|record| members.contains(&record.node));
         // A whole node follows the configurations itself, and would take a passing loss of quorum for a real one.
@@ -199,7 +199,7 @@ impl VoteQuorum {
         self.history.previous = std::mem::replace(&mut self.current, members.to_vec());
         self.ring = ring;
         self.begin_agreement();
-        self.electors.iter_mut().for_each(Electors::begin_round);
+        self.custom.iter_mut().for_each(CustomQuorum::begin_round);
         self.device_enters_round(now);
     }
 
@@ -239,7 +239,7 @@ impl VoteQuorum {
 
     fn sync_activate(&mut self) {
         self.finish_agreement();
-        self.electors.iter_mut().for_each(Electors::finish_round);
+        self.custom.iter_mut().for_each(CustomQuorum::finish_round);
         self.recalculate(false, false);
         self.close_round();
         self.log_dispute();
@@ -275,8 +275,8 @@ impl VoteQuorum {
     }
 
     pub(super) fn send_device_info(&mut self) {
-        self.send(match &self.electors {
-            Some(electors) => electors.announcement(&self.current),
+        self.send(match &self.custom {
+            Some(custom) => custom.announcement(&self.current),
             None => Message::NodeInfo { node: DEVICE, votes: self.device.votes, expected: 0, flags: Flags(0) },
         });
     }

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use std::time::Duration;
 use thiserror::Error;
 
-/// The configuration; the same at all members but for `patience`, `short_way` and the bounds of transfers and logs.
+/// The configuration; the same at all members but for `patience`, `fast_path` and the bounds of transfers and logs.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Config {
@@ -45,8 +45,7 @@ pub struct Config {
     /// Enables the fast path: in a view whose members all have this set, a leader orders changes without waiting for
     /// the token. Nothing else changes for users or drivers, except that the group name must be 5 bytes below its
     /// limit. [SV-18]
-    #[doc(alias = "fast_path")]
-    pub short_way: bool,
+    pub fast_path: bool,
     /// How soon after a command the members compare their users' states; never unless set. One that differs
     /// [stops](super::StateFault), and one that has not registered a state gets snapshots of it. [SV-20.1]
     pub check_interval: Option<Duration>,
@@ -77,7 +76,7 @@ impl Config {
             recall: 32 * 1024 * 1024,
             log: 64 * 1024 * 1024,
             read_only: false,
-            short_way: false,
+            fast_path: false,
             check_interval: None,
             state_version: 0,
             existing: false,

@@ -2,7 +2,7 @@
 
 use super::message::Message;
 use super::{Position, Services};
-use crate::link::Lapse;
+use crate::link::VmEvent;
 use crate::member::Signal;
 use crate::ring::{Guarantee, Visit};
 use crate::wire::RingId;
@@ -133,8 +133,7 @@ impl Services {
 
     /// Reports a suspected VM pause, such as a step of the wall clock. The lease is cut to a quarter of the token
     /// timeout and the token is requested, so it expires early only if the others do not renew it.
-    #[doc(alias = "vm_pause")]
-    pub fn handle_doubt(&mut self, now: Duration) {
+    pub fn handle_suspected_pause(&mut self, now: Duration) {
         self.call_token(now);
         self.local_lease.cut(self.now, Some(self.now + self.failure_timeout / 4));
     }
@@ -146,16 +145,15 @@ impl Services {
         self.local_lease.cut(self.now, None);
     }
 
-    /// Reports a VM pause or snapshot rollback, from [`Member::take_lapse`](crate::member::Member::take_lapse).
+    /// Reports a VM pause or snapshot rollback, from [`Member::take_vm_event`](crate::member::Member::take_vm_event).
     ///
     /// A pause is inferred from one peer's clock, which may be wrong, so it is treated as in
-    /// [`handle_doubt`](Self::handle_doubt). After a rollback the member gets the state again and a new session, and
+    /// [`handle_suspected_pause`](Self::handle_suspected_pause). After a rollback the member gets the state again and a new session, and
     /// loses its locks.
-    #[doc(alias = "vm_pause", alias = "snapshot_rollback")]
-    pub fn handle_lapse(&mut self, now: Duration, lapse: Lapse) {
-        match lapse {
-            Lapse::Standstill(_) => self.handle_doubt(now),
-            Lapse::SetBack(run) => {
+    pub fn handle_vm_event(&mut self, now: Duration, event: VmEvent) {
+        match event {
+            VmEvent::Pause(_) => self.handle_suspected_pause(now),
+            VmEvent::Rollback(run) => {
                 self.handle_suspended(now);
                 self.restart_session(run);
             }

@@ -239,7 +239,7 @@ impl Services {
         let (pid, group) = (releases::marked(member.process_id()), self.config.group.clone());
         // Members write a change when they apply it, and the answer waits for that.
         let batch_announcements = !self.config.durable;
-        self.connection = Some(if self.config.short_way {
+        self.connection = Some(if self.config.fast_path {
             member.join_with_fast_path(pid, group, batch_announcements)
         } else {
             member.join_as(pid, group)
@@ -287,8 +287,8 @@ impl Services {
     /// [`poll_send`](Self::poll_send).
     pub fn handle_member(&mut self, now: Duration, member: &mut Member) -> bool {
         self.enter(now);
-        if let Some(lapse) = member.take_lapse() {
-            self.handle_lapse(now, lapse);
+        if let Some(event) = member.take_vm_event() {
+            self.handle_vm_event(now, event);
         }
         if let Some(visit) = member.visit() {
             self.on_visit(visit);
@@ -395,7 +395,7 @@ impl Services {
     }
 
     fn on_payload(&mut self, from: NodeId, payload: &Bytes) -> Result<(), Malformed> {
-        if let Some(signal) = Signal::read(payload).filter(|_| self.config.short_way) {
+        if let Some(signal) = Signal::read(payload).filter(|_| self.config.fast_path) {
             return self.on_signal(from, signal, &payload.slice(Signal::LEN..));
         }
         let read = self.on_messages(from, payload);

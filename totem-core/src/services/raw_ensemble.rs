@@ -65,7 +65,7 @@ impl std::fmt::Debug for RawEnsemble {
 
 impl RawEnsemble {
     /// Recovers the services, and then has `ring` make their member, whose peers may be in the stored state. The
-    /// member [reserves](Member::keep_stock) its ring sequences. Its first outputs come after the first input.
+    /// member [reserves](Member::reserve_sequences) its ring sequences. Its first outputs come after the first input.
     ///
     /// # Errors
     /// The configuration cannot work, or the stored state cannot be read. The inner error is that of `ring`.
@@ -83,7 +83,7 @@ impl RawEnsemble {
         let identity = member::Identity { ring_sequence, ..member::Identity::new(node, entropy) };
         match ring(&mut services, identity) {
             Ok(mut member) => {
-                member.keep_stock(ring_sequence, ring_sequence);
+                member.reserve_sequences(ring_sequence, ring_sequence);
                 Self::join(member, services).map(Ok)
             }
             Err(error) => Ok(Err(error)),

@@ -15,7 +15,7 @@ impl Services {
         // Members that are left out would never ask for it.
         let has_all = self.screening.foreign.is_empty() && !self.releases.excludes_unmarked();
         let whole = self.view.agreement().is_some_and(Agreement::is_whole) && has_all;
-        if self.config.short_way && self.view.term().is_none() && whole && self.is_open() {
+        if self.config.fast_path && self.view.term().is_none() && whole && self.is_open() {
             // All members have the same history here, so they derive the same name without another round.
             self.view.begin_term(self.replica.history.chain as u64);
         }

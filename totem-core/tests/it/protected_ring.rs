@@ -10,7 +10,7 @@ use testnet::Driver;
 use totem_core::config::{Config, Host, Mode};
 use totem_core::groups::GroupName;
 use totem_core::link::{Refusals, Secret};
-use totem_core::member::{Identity, LinkIx, Signs};
+use totem_core::member::{FailureDetectors, Identity, LinkIx};
 use totem_core::ring::Guarantee;
 use totem_core::wire::NodeId;
 
@@ -150,9 +150,9 @@ fn an_attacker_who_replays_and_alters_everything_changes_nothing() {
 fn a_member_ends_by_the_word_of_its_machine_and_not_of_the_network() {
     let mut world = World::stopped(0, NODES as usize, Recorder::default());
     (1..=NODES).for_each(|node| world.start(node));
-    let mut signs = Signs::default();
-    signs.closed_ports = true;
-    (1..=NODES).for_each(|node| world.with(node, |member, _| member.heed(signs)));
+    let mut detectors = FailureDetectors::default();
+    detectors.closed_ports = true;
+    (1..=NODES).for_each(|node| world.with(node, |member, _| member.set_failure_detectors(detectors)));
     world.run(Duration::from_secs(8));
     let before = world.all_rings();
     world.router.rejected = Some(2);
@@ -192,8 +192,8 @@ fn the_key_of_the_configuration_names_the_mode() {
     let own = read("crypto_model: metronome\n").unwrap();
     assert_eq!(own.totem.crypto_model, CryptoModel::Metronome);
     assert!(own.totem.is_protected() && own.warnings.is_empty());
-    let stock = read("crypto_model: openssl\ncrypto_cipher: aes256\ncrypto_hash: sha256\n").unwrap();
-    assert_eq!(stock.totem.crypto_model, CryptoModel::Stock);
+    let corosync = read("crypto_model: openssl\ncrypto_cipher: aes256\ncrypto_hash: sha256\n").unwrap();
+    assert_eq!(corosync.totem.crypto_model, CryptoModel::Corosync);
     let warned = read("crypto_model: metronome\ncrypto_cipher: aes256\ncrypto_hash: sha256\n").unwrap();
     assert_eq!(warned.warnings.len(), 2);
     let error = read("crypto_model: metronome\ncrypto_hash: none\n").unwrap_err();

@@ -11,7 +11,7 @@ use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
 use std::path::PathBuf;
 use std::time::Duration;
-use totem_core::ipc::{ClientId, Guests, HELLO, Peer, Refusal, Service, is_hello, welcome};
+use totem_core::ipc::{AccessList, ClientId, HELLO, Peer, Refusal, Service, is_hello, welcome};
 
 /// The most connections. Each has 3 MiB of shared memory.
 const CONNECTIONS: usize = 1024;
@@ -107,7 +107,7 @@ enum Reason {
 pub(super) struct Acceptor {
     pub(super) settings: Settings,
     pub(super) listeners: Vec<(Service, UnixListener)>,
-    pub(super) guests: Guests,
+    pub(super) access_list: AccessList,
     callers: BTreeMap<ClientId, Caller>,
     /// The user of each connection, until the server has forgotten it.
     users: BTreeMap<ClientId, u32>,
@@ -121,7 +121,7 @@ impl Acceptor {
         Ok(Acceptor {
             settings,
             listeners,
-            guests: Guests::default(),
+            access_list: AccessList::default(),
             callers: BTreeMap::new(),
             users: BTreeMap::new(),
         })
@@ -137,7 +137,7 @@ impl Acceptor {
         if self.callers.len() >= CALLERS {
             // Unauthorised callers are evicted first, so that they cannot lock others out.
             let rank = |(id, caller): (&ClientId, &Caller)| {
-                (self.guests.admit(caller.owner.uid, caller.owner.gid).is_ok(), *id)
+                (self.access_list.admit(caller.owner.uid, caller.owner.gid).is_ok(), *id)
             };
             self.callers.iter().map(rank).min().and_then(|(_, oldest)| self.callers.remove(&oldest));
         }
@@ -179,7 +179,7 @@ impl Acceptor {
     }
 
     fn admit(&self, service: Service, owner: Owner) -> Result<(Rings, Vec<u8>), Reason> {
-        self.guests.admit(owner.uid, owner.gid).map_err(Reason::Access)?;
+        self.access_list.admit(owner.uid, owner.gid).map_err(Reason::Access)?;
         let (all, own) = (self.settings.connections, self.users.values().filter(|uid| **uid == owner.uid).count());
         if self.users.len() >= all || (owner.uid != 0 && own >= all / 2) {
             return Err(Reason::Limit(all));

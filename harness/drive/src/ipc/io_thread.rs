@@ -170,7 +170,7 @@ impl IoThread {
             Output::Response(id, response) => self.change(id, |connection| connection.respond(&response)),
             Output::Receipt(id, weight) => self.change(id, |connection| connection.take_receipt(weight)),
             Output::Forgotten(id) => self.acceptor.forget(id),
-            Output::Guests(guests) => self.acceptor.guests = guests,
+            Output::AccessList(access_list) => self.acceptor.access_list = access_list,
             Output::Hold(on) => {
                 self.ring_changes = on;
                 self.unflushed.extend(self.connections.keys());

@@ -68,7 +68,7 @@ pub trait Driver {
     }
 
     /// Has a ring sequence written to disk: before it returns, or else later for a member that
-    /// [reserves sequence numbers](Member::keep_stock).
+    /// [reserves sequence numbers](Member::reserve_sequences).
     ///
     /// # Errors
     /// If it cannot be written, and the member must not go on.

@@ -38,7 +38,7 @@ pub(crate) fn key(config: &Config) -> Result<Option<Vec<u8>>, RingError> {
 pub(crate) fn guard(config: &Config, key: Vec<u8>) -> Result<Guard, RingError> {
     let totem = &config.totem;
     let guard = match totem.crypto_model {
-        CryptoModel::Stock => Protection::new(totem.crypto, key.into()).map(Guard::from),
+        CryptoModel::Corosync => Protection::new(totem.crypto, key.into()).map(Guard::from),
         CryptoModel::Metronome => Secret::new(totem.cluster_name.as_deref().unwrap_or(""), &key).map(Guard::from),
     };
     guard.map_err(|e| RingError::Config(format!("{e} from {}.", totem.keyfile)))

@@ -50,7 +50,7 @@ pub enum RingError {
 /// A member with its sockets, clock and store.
 ///
 /// Only starting and dropping it wait for the disk. In between, another thread stores ring sequences
-/// [in advance](Member::keep_stock).
+/// [in advance](Member::reserve_sequences).
 pub struct RingDriver {
     member: Member,
     transport: Transport,
@@ -100,7 +100,7 @@ impl RingDriver {
         links: Option<Settings>,
     ) -> Result<Self, RingError> {
         let ring_sequence = store.load()?;
-        let reserved = ring_sequence.saturating_add(member::STOCK);
+        let reserved = ring_sequence.saturating_add(member::RESERVED_SEQUENCES);
         // Durable before the member sends anything: a ring id must never be used twice, even after a crash.
         store.save(reserved)?;
         config.ring = config.ring.within_room(transport.receive_room());
@@ -112,7 +112,7 @@ impl RingDriver {
             Some(links) => Member::over_links(config, identity, Knet::new(links, Duration::ZERO), Duration::ZERO),
         }
         .map_err(|e| RingError::Config(e.to_string()))?;
-        member.keep_stock(ring_sequence, reserved);
+        member.reserve_sequences(ring_sequence, reserved);
         Ok(Self { member, transport, store: Writer::new(store), origin })
     }
 

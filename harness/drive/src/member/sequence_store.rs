@@ -127,7 +127,7 @@ mod tests {
     use crate::ring::RingDriver;
     use crate::ring_udp::{RingSocketOptions, RingSockets};
     use std::time::{Duration, Instant};
-    use totem_core::member::{Config, STOCK};
+    use totem_core::member::{Config, RESERVED_SEQUENCES};
 
     #[test]
     fn sequences_are_reserved_ahead_and_given_back_at_the_end() {
@@ -137,12 +137,13 @@ mod tests {
         let sockets = RingSockets::open(&RingSocketOptions { own, group: None, ttl: 1, dscp: 0, interface: 0 });
         let (config, transport) = (Config::new([(node, own)]), sockets.unwrap().into());
         let mut driver = RingDriver::with_transport(config, node, store.clone(), transport, None).unwrap();
-        assert_eq!(store.load().unwrap(), STOCK);
+        assert_eq!(store.load().unwrap(), RESERVED_SEQUENCES);
         let begin = Instant::now();
-        while driver.member().status().ring.ring.seq < STOCK || store.load().unwrap() == STOCK {
+        while driver.member().status().ring.ring.seq < RESERVED_SEQUENCES || store.load().unwrap() == RESERVED_SEQUENCES
+        {
             assert!(begin.elapsed() < Duration::from_secs(60), "no more sequences were reserved");
             let (now, ring) = (driver.now(), driver.member().status().ring);
-            if ring.state == totem_core::ring::State::Operational && ring.ring.seq < STOCK {
+            if ring.state == totem_core::ring::State::Operational && ring.ring.seq < RESERVED_SEQUENCES {
                 driver.member().handle_interface_up(now);
             }
             driver.turn(Some(Duration::from_millis(1)), &[], &mut drop).unwrap();

@@ -144,11 +144,11 @@ impl Liveness {
     pub(crate) fn follow(&mut self, now: Duration, member: &mut Member) {
         let look = |links: &mut Knet| {
             let ports = self.links.iter().filter_map(|(link, own)| Some((*link, *self.ports.get(own)?)));
-            links.offer_lifelines(ports.collect());
+            links.set_liveness_ports(ports.collect());
             let endpoints = |(host, link, to)| Some(((host, link), (*self.links.get(&link)?, to)));
             Peers {
                 from: links.links().map(|link| link.remote.ip()).collect(),
-                to: links.lifelines().filter_map(endpoints).collect(),
+                to: links.liveness_endpoints().filter_map(endpoints).collect(),
             }
         };
         let peers = member.with_links(now, look).unwrap_or_default();

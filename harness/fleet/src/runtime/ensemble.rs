@@ -29,7 +29,7 @@ pub(crate) fn open_ensemble<T>(
     attach: impl FnOnce(&mut Plan, &Roster) -> Result<(Attachment, T), JoinError>,
 ) -> Result<(Member, Services, Roster, T), JoinError> {
     let mut settings = if is_durable { services_config(config) } else { services_config(config).in_memory() };
-    settings.short_way = true;
+    settings.fast_path = true;
     let mut attached = None;
     let opened = RawEnsemble::open(settings, start, now, |services, identity| {
         let roster = Roster::new(config, plan.addresses.clone(), services)?;
@@ -64,7 +64,7 @@ fn create_member(
         Some(links) => Member::over_links(ring, identity, Knet::with_ports(links, plan.ports, now), now),
     };
     let mut member = member.map_err(|error| ConfigError::Engine(error.to_string()))?;
-    member.keep_stock(used, reserved);
+    member.reserve_sequences(used, reserved);
     member.set_receive_room(buffer_size);
     member.introduce(list);
     member.with_links(now, Knet::follow_ports);

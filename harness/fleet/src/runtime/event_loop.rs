@@ -16,7 +16,7 @@ use std::net::TcpListener;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
-use totem_core::link::Lapse;
+use totem_core::link::VmEvent;
 
 /// The time spent on ring events per iteration.
 const EVENT_BUDGET: Duration = Duration::from_millis(20);
@@ -172,14 +172,14 @@ impl Loop {
         let Loop { core, shared, wall_clock, .. } = self;
         shared.vm_clock.settle(|start| {
             match start {
-                Some(start) => core.services.handle_lapse(now, Lapse::SetBack(start)),
+                Some(start) => core.services.handle_vm_event(now, VmEvent::Rollback(start)),
                 None => core.services.handle_suspended(now),
             }
             shared.publish_lease(&mut core.services);
         });
         // An administrator may have set the clock, so a jump alone does not end the lease.
         if wall_clock.jumps_to(WallClock::read()) {
-            core.services.handle_doubt(now);
+            core.services.handle_suspected_pause(now);
         }
     }
 
@@ -215,7 +215,7 @@ impl Loop {
                 self.core.note_visit(visit);
                 self.core.services.handle_visit(now, visit);
             }
-            RingEvent::VmPause(lapse) => self.core.services.handle_lapse(now, lapse),
+            RingEvent::VmPause(event) => self.core.services.handle_vm_event(now, event),
             RingEvent::Lists(lists) => self.core.reconcile_lists(*lists),
             RingEvent::Secret(changed) => {
                 self.core.secret_changed(changed.map_err(|error| ChangeError::Secret(error.to_string())))

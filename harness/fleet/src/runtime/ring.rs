@@ -25,8 +25,8 @@ use std::time::Duration;
 use totem_core::config::Config;
 use totem_core::control::{ControlOutput, CryptoPhase};
 use totem_core::groups::ConnectionId;
-use totem_core::link::{Introduction, Lapse};
-use totem_core::member::{Busy, Lists, Member, NodeList, Output, Signs};
+use totem_core::link::{Introduction, VmEvent};
+use totem_core::member::{Busy, FailureDetectors, Lists, Member, NodeList, Output};
 use totem_core::quorum::{Level, LogLine};
 use totem_core::ring::{Guarantee, Visit};
 use totem_core::services::Services;
@@ -61,7 +61,7 @@ pub(crate) enum RingEvent {
     /// The token was received.
     Visit(Visit),
     /// A VM pause or snapshot rollback was detected.
-    VmPause(Lapse),
+    VmPause(VmEvent),
     /// Members were started with these lists.
     Lists(Box<Lists>),
     /// The result of changing the secret.
@@ -301,9 +301,9 @@ fn run_standby(inner: &Mutex<Inner>, shared: &Shared) {
 /// Detects an exited process immediately by its closed port. This is safe: however a failure is detected, the others
 /// wait for the lease to expire. [SV-12.3]
 pub(crate) fn detect_exits(member: &mut Member) {
-    let mut signs = Signs::default();
-    signs.closed_ports = true;
-    member.heed(signs);
+    let mut detectors = FailureDetectors::default();
+    detectors.closed_ports = true;
+    member.set_failure_detectors(detectors);
 }
 
 /// Applies new members or addresses.
@@ -418,7 +418,7 @@ impl Driver for Loop {
 
     fn poll_output(&mut self) -> Option<Output> {
         // Report a pause before any later token visit, which would otherwise renew the lease from stale times.
-        self.events.extend(self.member.take_lapse().map(RingEvent::VmPause));
+        self.events.extend(self.member.take_vm_event().map(RingEvent::VmPause));
         let output = self.member.poll_output();
         if output.is_none() {
             self.note_visit();

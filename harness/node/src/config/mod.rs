@@ -215,9 +215,9 @@ impl NodeConfig {
         member.with_votes(quorum::VoteQuorum::require_agreement);
         member.accelerate(self.totem.accelerated_window());
         member.introduce(NodeList::of(&self.totem, &self.ports));
-        let mut signs = member::Signs::default();
-        signs.ignore_paths = self.emulates_pacemaker();
-        member.heed(signs);
+        let mut detectors = member::FailureDetectors::default();
+        detectors.ignore_paths = self.emulates_pacemaker();
+        member.set_failure_detectors(detectors);
         Ok(member)
     }
 

@@ -5,7 +5,7 @@ use crate::context::Context;
 use crate::inventory::Inventory;
 use cib_core::rules::is_true;
 use harness_ownership::Role;
-use totem_core::member::Signs;
+use totem_core::member::FailureDetectors;
 
 /// Members that announce this format run Metronome, not Pacemaker, and so have a supervisor: while services run without
 /// their node, it holds the node's connections and ports.
@@ -14,7 +14,7 @@ const SUPERVISED: u32 = 2;
 /// What the ring was last told about the detection of failures.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Detection {
-    signs: Signs,
+    detectors: FailureDetectors,
 }
 
 impl Detection {
@@ -25,19 +25,19 @@ impl Detection {
     /// counts as soon as it takes the links down, or earlier if answers are long overdue. The exceptions are an
     /// explicit `token` or ping setting, and watchdog fencing, whose waiting time relies on the ring's timers. Without
     /// fencing, only closed ports count: a supervisor keeps them open while resources are active.
-    pub(crate) fn update_signs(&mut self, cx: &Context<'_>, watchdogs: bool) -> Option<Wish> {
+    pub(crate) fn update_detectors(&mut self, cx: &Context<'_>, watchdogs: bool) -> Option<Wish> {
         let fencing = cx.is_fencing_enabled();
         let supervised = cx.releases.newest_common(cx.group()) >= SUPERVISED;
-        let mut signs = Signs::default();
+        let mut detectors = FailureDetectors::default();
         // Without a supervisor, ports close when the node crashes, although its resources keep running.
-        signs.closed_ports = (supervised || fencing) && !watchdogs;
-        signs.silence = fencing && !watchdogs && cx.config.totem.map.get_u32("totem.token").is_none();
+        detectors.closed_ports = (supervised || fencing) && !watchdogs;
+        detectors.silence = fencing && !watchdogs && cx.config.totem.map.get_u32("totem.token").is_none();
         let own_pings = |key: &str| key.starts_with("totem.interface.") && key.contains(".knet_ping_");
-        signs.no_answer = signs.silence && !cx.config.totem.map.iter().any(|(key, _)| own_pings(key));
-        signs.ignore_paths = cx.config.emulates_pacemaker() || cx.controller.options().ignores_quorum;
-        signs.priority = self.signs.priority;
-        debug_assert!(!watchdogs || !(signs.closed_ports || signs.silence || signs.no_answer));
-        (std::mem::replace(&mut self.signs, signs) != signs).then_some(Wish::Heed(signs))
+        detectors.no_answer = detectors.silence && !cx.config.totem.map.iter().any(|(key, _)| own_pings(key));
+        detectors.ignore_paths = cx.config.emulates_pacemaker() || cx.controller.options().ignores_quorum;
+        detectors.priority = self.detectors.priority;
+        debug_assert!(!watchdogs || !(detectors.closed_ports || detectors.silence || detectors.no_answer));
+        (std::mem::replace(&mut self.detectors, detectors) != detectors).then_some(Wish::SetFailureDetectors(detectors))
     }
 
     /// Tells the ring what is lost if this node is excluded: promoted services count most, then active ones, then being
@@ -50,7 +50,7 @@ impl Detection {
         if cx.is_in_pacemaker_group() {
             priority = 0;
         }
-        (std::mem::replace(&mut self.signs.priority, priority) != priority).then_some(Wish::Prioritise(priority))
+        (std::mem::replace(&mut self.detectors.priority, priority) != priority).then_some(Wish::Prioritise(priority))
     }
 }
 
@@ -69,8 +69,8 @@ mod tests {
     #[test]
     fn with_watchdogs_only_the_timers_of_the_ring_count() {
         let (node, mut detection) = (Fixture::new(3, ""), Detection::default());
-        std::assert_matches!(detection.update_signs(&node.at(0), false), Some(Wish::Heed(it)) if it.closed_ports);
-        assert!(detection.update_signs(&node.at(1), false).is_none());
-        std::assert_matches!(detection.update_signs(&node.at(2), true), Some(Wish::Heed(it)) if !it.closed_ports);
+        std::assert_matches!(detection.update_detectors(&node.at(0), false), Some(Wish::SetFailureDetectors(it)) if it.closed_ports);
+        assert!(detection.update_detectors(&node.at(1), false).is_none());
+        std::assert_matches!(detection.update_detectors(&node.at(2), true), Some(Wish::SetFailureDetectors(it)) if !it.closed_ports);
     }
 }

@@ -15,8 +15,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use totem_core::config::Value;
 use totem_core::groups::{Address, ConnectionId, GroupName};
-use totem_core::link::Lapse;
-use totem_core::member::{self, Busy, GroupChange, LinkIx, Member, Signs};
+use totem_core::link::VmEvent;
+use totem_core::member::{self, Busy, FailureDetectors, GroupChange, LinkIx, Member};
 use totem_core::quorum::VoteQuorum;
 use totem_core::ring::Guarantee;
 use waiting::Waiting;
@@ -70,7 +70,7 @@ pub enum Wish {
     /// Leave the ring: the cluster software ends.
     Leave,
     /// Use these failure detection signals from now on.
-    Heed(Signs),
+    SetFailureDetectors(FailureDetectors),
     /// Tell the others that this node is about to leave with its votes, as `allow_downscale` requires.
     WithdrawVotes,
     /// Join Pacemaker's groups, too.
@@ -79,7 +79,7 @@ pub enum Wish {
     LeavePacemaker,
     /// Stop waiting for all nodes: the last process of this node had quorum.
     CancelWaitForAll,
-    /// Use this [priority](Signs::priority) from now on. Its order among the other commands does not matter.
+    /// Use this [priority](FailureDetectors::priority) from now on. Its order among the other commands does not matter.
     Prioritise(u32),
     /// Leave the groups of all nodes, and stay in the ring for local programs.
     LeaveGroups,
@@ -131,7 +131,7 @@ pub struct RingMember {
     /// The member's connection to its own group.
     connection: Option<ConnectionId>,
     /// What the member was last told.
-    signs: Signs,
+    detectors: FailureDetectors,
     waiting: Waiting,
     leases: Leases,
 }
@@ -175,7 +175,7 @@ impl RingMember {
             rolled_back: false,
             watch: None,
             connection: None,
-            signs: Signs::default(),
+            detectors: FailureDetectors::default(),
             waiting: Waiting::default(),
             leases: Leases::default(),
         }
@@ -189,7 +189,7 @@ impl RingMember {
     /// Reserves ring sequence numbers in advance. From now on the driver reports when one is stored, and the member
     /// continues meanwhile.
     pub(crate) fn reserve_sequences(&mut self) {
-        self.member.keep_stock(self.sequence, self.sequence);
+        self.member.reserve_sequences(self.sequence, self.sequence);
     }
 
     /// The member itself, for its datagrams, its timers and requests of tools.
@@ -283,9 +283,9 @@ impl RingMember {
                 self.outputs.extend(another.into_iter().chain([EventOr::Output(RingOutput::Tell(output))]));
                 return Some(group_change);
             }
-            match self.member.take_lapse() {
-                Some(Lapse::SetBack(_)) => self.exit_after_rollback(),
-                Some(Lapse::Standstill(length)) => {
+            match self.member.take_vm_event() {
+                Some(VmEvent::Rollback(_)) => self.exit_after_rollback(),
+                Some(VmEvent::Pause(length)) => {
                     let length = Value::U64(u64::try_from(length.as_millis()).unwrap_or(u64::MAX));
                     let key = member::Output::Key(PAUSE_KEY.to_owned(), length);
                     self.outputs.push_back(EventOr::Output(RingOutput::Tell(key)));
@@ -296,7 +296,9 @@ impl RingMember {
                 // A rolled-back member would reuse sequence numbers that it has already sent.
                 member::Output::Transmit { .. } if self.rolled_back => continue,
                 member::Output::Transmit { link, to, datagram } => RingOutput::Transmit { link, to, datagram },
-                member::Output::PersistRingSequence(number) if self.member.keeps_stock() => RingOutput::Store(number),
+                member::Output::PersistRingSequence(number) if self.member.reserves_sequences() => {
+                    RingOutput::Store(number)
+                }
                 member::Output::PersistRingSequence(sequence) => {
                     self.sequence = sequence;
                     RingOutput::Tell(output)
@@ -388,14 +390,14 @@ impl RingMember {
                 self.leases.send(&mut self.member);
             }
             Wish::Leave => self.member.shutdown(now),
-            Wish::Heed(mut signs) => {
-                signs.priority = self.signs.priority;
-                self.signs = signs;
-                self.member.heed(signs);
+            Wish::SetFailureDetectors(mut detectors) => {
+                detectors.priority = self.detectors.priority;
+                self.detectors = detectors;
+                self.member.set_failure_detectors(detectors);
             }
             Wish::Prioritise(priority) => {
-                self.signs.priority = priority;
-                self.member.heed(self.signs);
+                self.detectors.priority = priority;
+                self.member.set_failure_detectors(self.detectors);
             }
             Wish::CancelWaitForAll => _ = self.member.with_votes(VoteQuorum::cancel_wait_for_all),
             Wish::WithdrawVotes => _ = self.member.with_votes(VoteQuorum::leave),

@@ -203,7 +203,7 @@ impl Services {
 
     pub(super) fn update_failure_detection(&mut self) {
         let watchdogs = crate::watchdog::is_relied_on(&self.last_context());
-        if let Some(command) = self.detection.update_signs(&context!(self, self.last_pass), watchdogs) {
+        if let Some(command) = self.detection.update_detectors(&context!(self, self.last_pass), watchdogs) {
             self.outgoing.push(command);
         }
     }

@@ -397,7 +397,7 @@ impl Declarations {
             Message::Known(ref table) => {
                 // It has told nothing when it joined, and the others wait for that.
                 let was_silent = self.known.table.0.is_empty();
-                self.heed_earlier_declaration(table);
+                self.adopt_earlier_declaration(table);
                 if self.merge(table) && was_silent {
                     self.broadcast();
                 }
@@ -410,7 +410,7 @@ impl Declarations {
     }
 
     /// Keeps to a declaration of an earlier process that the disk lacks, because it is new or restored.
-    fn heed_earlier_declaration(&mut self, table: &Table) {
+    fn adopt_earlier_declaration(&mut self, table: &Table) {
         let known = self.known.table.0.get(&self.me);
         let Some(&(_, declaration)) = table.0.get(&self.me).filter(|it| self.declared.is_none() && Some(*it) > known)
         else {

@@ -92,7 +92,7 @@ fn parse(conf: &str, node: NodeId) -> Config {
 fn protection(config: &Config, key: &Content) -> Option<Guard> {
     config.totem.is_protected().then(|| match config.totem.crypto_model {
         CryptoModel::Metronome => Secret::new("c", &key.bytes).unwrap().into(),
-        CryptoModel::Stock => Protection::new(config.totem.crypto, key.bytes.clone().into()).unwrap().into(),
+        CryptoModel::Corosync => Protection::new(config.totem.crypto, key.bytes.clone().into()).unwrap().into(),
     })
 }
 

@@ -163,7 +163,7 @@ fn entry(key: &str, value: &str) -> String {
 pub(crate) fn protection(config: &Config) -> Option<Guard> {
     config.totem.is_protected().then(|| match config.totem.crypto_model {
         CryptoModel::Metronome => Secret::new("metronome", KEY).expect("long enough").into(),
-        CryptoModel::Stock => Protection::new(config.totem.crypto, KEY.into()).expect("long enough").into(),
+        CryptoModel::Corosync => Protection::new(config.totem.crypto, KEY.into()).expect("long enough").into(),
     })
 }
 

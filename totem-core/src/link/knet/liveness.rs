@@ -46,14 +46,12 @@ impl Knet {
     }
 
     /// Sets the TCP ports at which this host accepts liveness connections, by link. Its pings advertise them.
-    #[doc(alias = "liveness_connection")]
-    pub fn offer_lifelines(&mut self, ports: BTreeMap<u8, u16>) {
+    pub fn set_liveness_ports(&mut self, ports: BTreeMap<u8, u16>) {
         self.offered = ports;
     }
 
     /// The endpoints for liveness connections to other hosts: host, link, address. Hosts that offer none are omitted.
-    #[doc(alias = "liveness_connection")]
-    pub fn lifelines(&self) -> impl Iterator<Item = (NodeId, u8, SocketAddr)> {
+    pub fn liveness_endpoints(&self) -> impl Iterator<Item = (NodeId, u8, SocketAddr)> {
         let paths = self.hosts.iter().flat_map(|(id, host)| host.listed().map(|(link, path)| (*id, *link, path)));
         paths.filter_map(|(id, link, path)| Some((id, link, SocketAddr::new(path.remote.ip(), path.liveness_port?))))
     }

@@ -31,7 +31,7 @@ use self::rekey::Rekeying;
 use super::crypto::{Guard, Slots};
 use super::heartbeat::{Heartbeats, Timers};
 use super::mtu::Search;
-use super::output::{Lapse, Output};
+use super::output::{Output, VmEvent};
 use super::pause::Clocks;
 use super::replay::ReplayFilter;
 use super::watch::{OutstandingPings, Visits};
@@ -287,7 +287,7 @@ pub struct Knet {
     random: Cloneable<ChaCha12Rng>,
     replay: ReplayFilter,
     clocks: Clocks,
-    vm_event: Option<Lapse>,
+    vm_event: Option<VmEvent>,
     data_mtu: u32,
     manual_mtu: u32,
     search_interval: Duration,

@@ -119,7 +119,7 @@ impl Knet {
     pub(super) fn seal(&mut self, to: NodeId, link: u8, is_heard: bool, kind: Kind, clear: &Bytes) -> Bytes {
         match self.slots.sending() {
             None => clear.clone(),
-            Some(Guard::Stock(protection)) => {
+            Some(Guard::Corosync(protection)) => {
                 let mut salt = [0; 16];
                 self.random.0.fill_bytes(&mut salt);
                 protection.seal_salted(clear, &salt)

@@ -7,7 +7,7 @@ use rand::rngs::ChaCha12Rng;
 use rand::{Rng, SeedableRng};
 
 use super::{Knet, WARNING_INTERVAL};
-use crate::link::output::Lapse;
+use crate::link::output::VmEvent;
 use crate::link::packet::{self, Heartbeat};
 use crate::link::sealed::CHALLENGE;
 use crate::quorum::{Level, LogLine};
@@ -16,8 +16,7 @@ use crate::wire::NodeId;
 impl Knet {
     /// The VM pause or snapshot rollback detected since the last call. Pass it to code that relies on this machine's
     /// clock or memory. [SV-12.10]
-    #[doc(alias = "vm_pause", alias = "snapshot_rollback")]
-    pub fn take_lapse(&mut self) -> Option<Lapse> {
+    pub fn take_vm_event(&mut self) -> Option<VmEvent> {
         self.vm_event.take()
     }
 
@@ -28,7 +27,7 @@ impl Knet {
         }
         if let Some(stood) = self.clocks.compare(now, id, packet::stamped(&beat.time)) {
             // A rollback takes precedence.
-            self.vm_event.get_or_insert(Lapse::Standstill(stood));
+            self.vm_event.get_or_insert(VmEvent::Pause(stood));
             let text = format!(
                 "this machine stood still for {:.1} s, by the clock of host {id}: it was paused or moved, or that \
                  clock is wrong",
@@ -46,7 +45,7 @@ impl Knet {
         seed.iter_mut().zip(value).for_each(|(byte, fresh)| *byte ^= fresh);
         self.random.0 = ChaCha12Rng::from_seed(seed);
         self.replay.renew(self.random.0.next_u64());
-        self.vm_event = Some(Lapse::SetBack(self.random.0.next_u64()));
+        self.vm_event = Some(VmEvent::Rollback(self.random.0.next_u64()));
         let text = format!(
             "host {by} has received later packets of this node than it remembers: this machine was set back to a \
              snapshot, or is a copy of one that runs. Restart the service here; if the other one runs, stop one of the \

@@ -79,7 +79,7 @@ impl Member {
             Some(votes) => (votes.options().votes, votes.needed_from_members(), votes.is_quorate()),
             None => (1, majority, members.len() as u32 >= majority),
         };
-        let abstains = self.signs.ignore_paths || self.lists.are_different() || !monitor.is_supported_by(members);
+        let abstains = self.detectors.ignore_paths || self.lists.are_different() || !monitor.is_supported_by(members);
         let is_stalled = self.connectivity.progress.is_stalled(self.now, &self.ring.config().timers);
         Context {
             timing: self.timing(),
@@ -89,7 +89,7 @@ impl Member {
             flags: Flags { abstains, has_quorum, is_excluded: monitor.is_excluded(), is_stalled },
             votes,
             quorum,
-            priority: self.signs.priority,
+            priority: self.detectors.priority,
         }
     }
 
@@ -221,7 +221,7 @@ impl Member {
         self.note_bad_paths(self.connectivity.monitor.bad_paths(now, &context));
         let Connectivity { monitor, lease, forming_since, .. } = &self.connectivity;
         // Watchdog fencing relies on a member having a consensus timeout to notice that it is cut off.
-        let detects_failures = self.signs.silence && self.links.is_some();
+        let detects_failures = self.detectors.silence && self.links.is_some();
         let may_remove_members =
             lease.is_some() || detects_failures || forming_since.is_some_and(|since| now >= since + consensus);
         let removable = if may_remove_members { context.candidates } else { context.candidates - context.members };

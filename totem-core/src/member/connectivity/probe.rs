@@ -56,7 +56,8 @@ pub(super) struct Report {
     /// Its votes, and how many it thinks a set of members needs.
     pub(super) votes: u32,
     pub(super) quorum: u32,
-    /// See [`Signs::priority`](crate::member::Signs::priority). It is 0 in a probe that ends before it.
+    /// See [`FailureDetectors::priority`](crate::member::FailureDetectors::priority). It is 0 in a probe that ends
+    /// before it.
     pub(super) priority: u32,
     /// Known to understand probes.
     pub(super) supporting: Set,

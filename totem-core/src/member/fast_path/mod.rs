@@ -35,8 +35,7 @@ const WINDOW: RangeInclusive<usize> = 4096..=512 * 1024;
 /// Fast path statistics of this member since its start. [SV-18]
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
-#[doc(alias = "fast_path")]
-pub struct ShortWay {
+pub struct FastPathStats {
     /// Who orders the services' messages; `None` while the ring does.
     pub leader: Option<NodeId>,
     /// Terms that have opened.
@@ -86,7 +85,7 @@ pub(super) struct FastPath {
     quit: Option<u64>,
     /// The term may have output to flush.
     dirty: bool,
-    counts: ShortWay,
+    counts: FastPathStats,
 }
 
 impl FastPath {
@@ -133,18 +132,17 @@ impl Member {
             through_ring: None,
             quit: None,
             dirty: false,
-            counts: ShortWay::default(),
+            counts: FastPathStats::default(),
         }));
         Ok(connection)
     }
 
-    /// How the [fast path](crate::services::Config::short_way) of this member's services is used; `None` if they have
+    /// How the [fast path](crate::services::Config::fast_path) of this member's services is used; `None` if they have
     /// none.
-    #[doc(alias = "fast_path")]
-    pub fn short_way(&self) -> Option<ShortWay> {
+    pub fn fast_path_stats(&self) -> Option<FastPathStats> {
         self.fast_path
             .as_ref()
-            .map(|fast_path| ShortWay { leader: fast_path.open().map(Term::leader), ..fast_path.counts })
+            .map(|fast_path| FastPathStats { leader: fast_path.open().map(Term::leader), ..fast_path.counts })
     }
 
     /// The window is half of what the ring may send in a rotation, or of the socket buffers. The rest is left for the

@@ -49,8 +49,7 @@ pub enum Difference {
         from: SocketAddr,
     },
     /// An unlisted sender at this address has the same key, or needs none.
-    #[doc(alias = "Unlisted")]
-    Stranger {
+    Unlisted {
         /// The address.
         from: SocketAddr,
         /// The node that is listed at it.
@@ -91,10 +90,10 @@ impl fmt::Display for Difference {
             Self::Key { node, from } => {
                 write!(f, "{node} has another key or secret: traffic from {from} cannot be read")
             }
-            Self::Stranger { from, listed: Some(node) } => {
+            Self::Unlisted { from, listed: Some(node) } => {
                 write!(f, "the sender at {from} is not called {node}, as that address is listed here")
             }
-            Self::Stranger { from, listed: None } => write!(f, "the sender at {from} is not listed here"),
+            Self::Unlisted { from, listed: None } => write!(f, "the sender at {from} is not listed here"),
             Self::Unanswered { node } => {
                 write!(
                     f,

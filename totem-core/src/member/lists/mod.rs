@@ -289,7 +289,7 @@ impl Lists {
 
     /// The addresses of unlisted senders that list this member.
     pub fn callers(&self) -> impl Iterator<Item = SocketAddr> {
-        let unlisted = |sender: &AnomalousSender| matches!(sender.what, Difference::Stranger { .. });
+        let unlisted = |sender: &AnomalousSender| matches!(sender.what, Difference::Unlisted { .. });
         self.anomalies.iter().filter(move |(_, sender)| unlisted(sender)).map(|(from, _)| *from)
     }
 
@@ -638,7 +638,7 @@ impl Member {
         let what = match anomaly {
             Anomaly::Key(node) => Difference::Key { node: lists.name(node), from },
             Anomaly::Unanswered(node) => Difference::Unanswered { node: lists.name(node) },
-            Anomaly::Unlisted(node) => Difference::Stranger { from, listed: node.map(|node| lists.name(node)) },
+            Anomaly::Unlisted(node) => Difference::Unlisted { from, listed: node.map(|node| lists.name(node)) },
         };
         lists.changes += u64::from(!lists.anomalies.contains_key(&from));
         let known = lists.anomalies.entry(from).or_insert_with(|| AnomalousSender {

@@ -64,7 +64,7 @@ impl EnsembleConfig {
             timing: Timing::new(self.failure_timeout.saturating_mul(LEASE_FACTOR)),
             patience: self.request_timeout,
             limits: self.limits,
-            short_way: true,
+            fast_path: true,
             check_interval: Some(CHECK_INTERVAL),
             state_version: self.state_version,
             existing: true,

@@ -93,7 +93,7 @@ impl Fleet {
         let identity = member::Identity { ring_sequence: self.sequences[i], ..member::Identity::new(NODES[i], 7) };
         let mut member = Member::new(member::Config::for_nodes(&NODES), identity, self.now).unwrap();
         let identity = Identity::new(NODES[i], self.now.as_secs() + 1);
-        let config = Config { short_way: true, ..Config::new(voters.iter().copied()).in_memory() };
+        let config = Config { fast_path: true, ..Config::new(voters.iter().copied()).in_memory() };
         let mut services = Services::new(config, identity, self.now).unwrap();
         services.join(&mut member).unwrap();
         let lock = services.request(self.now, Request::lock("lock"));

@@ -9,7 +9,7 @@ use std::time::Duration;
 use testnet::{Driver, Path, ms};
 use totem_core::config::{Config, Host, Mode};
 use totem_core::link::{Knet, Settings};
-use totem_core::member::{self, Identity, LinkIx, Member, NodeList, Signs};
+use totem_core::member::{self, FailureDetectors, Identity, LinkIx, Member, NodeList};
 use totem_core::services::{self, RawEnsemble, Timing};
 use totem_core::wire::NodeId;
 
@@ -136,14 +136,14 @@ impl World {
         };
         member.rely_on_storage();
         member.introduce(NodeList::of(&file, &BTreeMap::new()));
-        let mut signs = Signs::default();
-        signs.silence = setup.purpose == Use::PowerSwitch;
-        (signs.no_answer, signs.ignore_paths) = (signs.silence, self.router.corosync == Some(at));
-        signs.priority = (self.router.preferred == Some(at)).into();
-        member.heed(signs);
+        let mut detectors = FailureDetectors::default();
+        detectors.silence = setup.purpose == Use::PowerSwitch;
+        (detectors.no_answer, detectors.ignore_paths) = (detectors.silence, self.router.corosync == Some(at));
+        detectors.priority = (self.router.preferred == Some(at)).into();
+        member.set_failure_detectors(detectors);
         let process = if setup.purpose == Use::Fleet {
             let mut config = services::Config::new((0..setup.nodes).map(id).collect::<Vec<_>>()).in_memory();
-            (config.timing, config.short_way) = (timing, true);
+            (config.timing, config.fast_path) = (timing, true);
             // These members store nothing, but their cold start stands for that of a fleet that has its state.
             config.bootstrap = services::BootstrapRule::Majority;
             Process::Fleet(

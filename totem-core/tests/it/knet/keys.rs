@@ -11,7 +11,7 @@ use totem_core::wire::NodeId;
 
 #[test]
 fn a_wrong_key_an_altered_bit_and_a_copy_change_nothing() {
-    let mut net = Net::new(2, "passive", Key::Stock(7));
+    let mut net = Net::new(2, "passive", Key::Corosync(7));
     net.run(Duration::from_secs(3));
     net.last.clear();
     net.send(1, None, &[0; 50]);
@@ -32,9 +32,9 @@ fn a_wrong_key_an_altered_bit_and_a_copy_change_nothing() {
     net.run(Duration::ZERO);
     assert!(net.received(2).is_empty());
 
-    let mut strangers = Net::new(1, "passive", Key::Stock(7));
-    strangers.start(1, 2, "passive", Key::Stock(7));
-    strangers.start(2, 2, "passive", Key::Stock(8));
+    let mut strangers = Net::new(1, "passive", Key::Corosync(7));
+    strangers.start(1, 2, "passive", Key::Corosync(7));
+    strangers.start(2, 2, "passive", Key::Corosync(8));
     strangers.run(Duration::from_secs(5));
     assert!(strangers.up(1).is_empty());
     assert!(strangers.nodes[&1].refusals().unauthenticated > 10);
@@ -42,7 +42,7 @@ fn a_wrong_key_an_altered_bit_and_a_copy_change_nothing() {
 
 #[test]
 fn keys_change_under_a_running_ring() {
-    let mut net = Net::new(2, "passive", Key::Stock(7));
+    let mut net = Net::new(2, "passive", Key::Corosync(7));
     net.run(Duration::from_secs(3));
     for node in [1, 2] {
         net.nodes
@@ -68,7 +68,7 @@ fn keys_change_under_a_running_ring() {
 /// and nobody forgets the old keys while it still sends with them.
 #[test]
 fn a_slow_node_is_not_cut_off_by_a_change_of_keys() {
-    let mut net = Net::new(3, "passive", Key::Stock(7));
+    let mut net = Net::new(3, "passive", Key::Corosync(7));
     net.run(Duration::from_secs(3));
     for node in [1, 2, 3] {
         net.nodes
@@ -94,7 +94,7 @@ fn a_slow_node_is_not_cut_off_by_a_change_of_keys() {
     let refused = |n| net.nodes[&n].refusals().unauthenticated;
     assert_eq!([1, 2, 3].map(refused), [0; 3]);
     // Packets with the old keys are rejected now.
-    net.start(2, 3, "passive", Key::Stock(7));
+    net.start(2, 3, "passive", Key::Corosync(7));
     net.run(Duration::from_secs(3));
     assert!(net.nodes[&1].refusals().unauthenticated > 5);
 }
@@ -203,10 +203,10 @@ fn a_dead_host_is_not_kept_alive_by_what_it_once_said() {
 #[test]
 fn native_and_corosync_and_clear_never_understand_each_other() {
     for (one, other) in [
-        (Key::Own(7), Key::Stock(7)),
+        (Key::Own(7), Key::Corosync(7)),
         (Key::Own(7), Key::Clear),
         (Key::Own(7), Key::Own(8)),
-        (Key::Stock(7), Key::Clear),
+        (Key::Corosync(7), Key::Clear),
     ] {
         let mut net = Net::new(1, "passive", one);
         net.start(1, 2, "passive", one);

@@ -32,7 +32,7 @@ fn report(net: &mut Net) {
 
 #[test]
 fn what_the_network_reports_brings_a_question_and_no_verdict() {
-    for key in [Key::Clear, Key::Stock(7), Key::Own(7)] {
+    for key in [Key::Clear, Key::Corosync(7), Key::Own(7)] {
         let mut net = settled(key);
         let before = net.last.len();
         report(&mut net);
@@ -51,7 +51,7 @@ fn what_the_network_reports_brings_a_question_and_no_verdict() {
 
 #[test]
 fn a_node_that_was_hung_up_and_answers_no_more_has_ended() {
-    for key in [Key::Clear, Key::Stock(7), Key::Own(7)] {
+    for key in [Key::Clear, Key::Corosync(7), Key::Own(7)] {
         let mut net = settled(key);
         let now = net.now();
         net.nodes.remove(&2);
@@ -112,12 +112,12 @@ fn a_host_whose_links_were_down_already_is_told_of_too() {
 fn pings_tell_where_liveness_connections_begin() {
     for key in [Key::Clear, Key::Own(7)] {
         let mut net = Net::new(2, "passive", key);
-        first(&mut net).offer_lifelines(BTreeMap::from([(0, 5405), (1, 41_234)]));
+        first(&mut net).set_liveness_ports(BTreeMap::from([(0, 5405), (1, 41_234)]));
         net.run(Duration::from_secs(3));
-        let known: Vec<_> = net.nodes[&2].lifelines().collect();
+        let known: Vec<_> = net.nodes[&2].liveness_endpoints().collect();
         let at = |text: &str| text.parse::<SocketAddr>().unwrap();
         assert_eq!(known, [(NodeId(1), 0, at("10.96.0.1:5405")), (NodeId(1), 1, at("10.95.0.1:41234"))]);
-        assert_eq!(net.nodes[&1].lifelines().count(), 0, "the other one offers none");
+        assert_eq!(net.nodes[&1].liveness_endpoints().count(), 0, "the other one offers none");
         assert_eq!(net.up(1), [(2, 0), (2, 1)], "its pongs are understood");
     }
 }

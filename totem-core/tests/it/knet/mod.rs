@@ -16,7 +16,7 @@ use totem_core::wire::NodeId;
 
 #[test]
 fn links_come_up_find_their_size_and_carry_large_messages() {
-    for key in [Key::Clear, Key::Stock(7), Key::Own(7)] {
+    for key in [Key::Clear, Key::Corosync(7), Key::Own(7)] {
         let mut net = Net::new(3, "passive", key);
         net.run(Duration::from_secs(3));
         assert_eq!(net.up(1), [(2, 0), (2, 1), (3, 0), (3, 1)]);
@@ -24,7 +24,7 @@ fn links_come_up_find_their_size_and_carry_large_messages() {
             net.nodes[&1].data_mtu(),
             match key {
                 Key::Clear => 1446,
-                Key::Stock(_) => 1397,
+                Key::Corosync(_) => 1397,
                 Key::Own(_) => 1398,
             }
         );
@@ -44,9 +44,9 @@ fn links_come_up_find_their_size_and_carry_large_messages() {
 #[test]
 fn one_of_two_links_may_fail_without_the_host_ever_being_lost() {
     for (mode, key) in [
-        ("passive", Key::Stock(7)),
-        ("active", Key::Stock(7)),
-        ("rr", Key::Stock(7)),
+        ("passive", Key::Corosync(7)),
+        ("active", Key::Corosync(7)),
+        ("rr", Key::Corosync(7)),
         ("passive", Key::Own(7)),
         ("active", Key::Own(7)),
         ("rr", Key::Own(7)),
@@ -71,7 +71,7 @@ fn one_of_two_links_may_fail_without_the_host_ever_being_lost() {
 /// A configuration that is read again adds a host or takes one away; the others notice nothing.
 #[test]
 fn hosts_come_and_go_with_the_configuration() {
-    let mut net = Net::new(2, "passive", Key::Stock(7));
+    let mut net = Net::new(2, "passive", Key::Corosync(7));
     net.run(Duration::from_secs(3));
     let reread = |net: &mut Net, nodes| {
         for me in [1, 2] {
@@ -81,7 +81,7 @@ fn hosts_come_and_go_with_the_configuration() {
     };
     reread(&mut net, 3);
     assert_eq!(net.up(1), [(2, 0), (2, 1)]);
-    net.start(3, 3, "passive", Key::Stock(7));
+    net.start(3, 3, "passive", Key::Corosync(7));
     net.run(Duration::from_secs(3));
     assert_eq!(net.up(1), [(2, 0), (2, 1), (3, 0), (3, 1)]);
     reread(&mut net, 2);
@@ -169,7 +169,7 @@ fn modes_use_links_as_their_names_say() {
 
 #[test]
 fn a_restarted_host_is_heard_again() {
-    for key in [Key::Clear, Key::Stock(7), Key::Own(7)] {
+    for key in [Key::Clear, Key::Corosync(7), Key::Own(7)] {
         restart(key);
     }
 }

@@ -29,7 +29,7 @@ pub(crate) fn protection(cipher: Cipher, hash: Hash, byte: u8) -> Protection {
 #[derive(Clone, Copy)]
 pub(crate) enum Key {
     Clear,
-    Stock(u8),
+    Corosync(u8),
     Own(u8),
 }
 
@@ -37,7 +37,7 @@ impl Key {
     pub(crate) fn guard(self) -> Option<Guard> {
         match self {
             Key::Clear => None,
-            Key::Stock(byte) => Some(protection(Cipher::Aes256, Hash::Sha256, byte).into()),
+            Key::Corosync(byte) => Some(protection(Cipher::Aes256, Hash::Sha256, byte).into()),
             Key::Own(byte) => Some(Secret::new("c", &[byte; 128]).unwrap().into()),
         }
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use testnet::Driver;
-use totem_core::link::Lapse;
+use totem_core::link::VmEvent;
 
 use super::network::{COPY, Key, MS, Net, config, links};
 
@@ -50,8 +50,8 @@ impl Net {
         self.delivered[&node].iter().filter(|message| message.ends_with(text.as_bytes())).count()
     }
 
-    fn lapse(&mut self, node: u32) -> Option<Lapse> {
-        self.nodes.get_mut(&node).unwrap().take_lapse()
+    fn vm_event(&mut self, node: u32) -> Option<VmEvent> {
+        self.nodes.get_mut(&node).unwrap().take_vm_event()
     }
 }
 
@@ -69,7 +69,7 @@ fn a_machine_that_is_rolled_back_gives_nothing_away_and_is_heard_again() {
             net.talk(4 * SECOND, time);
             assert!(net.heard(1, time, 2) > 25, "{snapshot}, {time}: {}", net.heard(1, time, 2));
             assert!(net.heard(2, time, 1) > 25, "{snapshot}, {time}: {}", net.heard(2, time, 1));
-            std::assert_matches!(net.lapse(2), Some(Lapse::SetBack(_)), "{snapshot}, {time}");
+            std::assert_matches!(net.vm_event(2), Some(VmEvent::Rollback(_)), "{snapshot}, {time}");
         }
         let mut sealed: BTreeMap<&[u8], &Bytes> = BTreeMap::new();
         let old = net.last.iter().filter(|(.., datagram)| datagram[2] == 1);
@@ -84,27 +84,27 @@ fn a_machine_that_is_rolled_back_gives_nothing_away_and_is_heard_again() {
 
 #[test]
 fn a_paused_machine_learns_it_from_the_first_ping() {
-    for key in [Key::Clear, Key::Stock(7), Key::Own(7)] {
+    for key in [Key::Clear, Key::Corosync(7), Key::Own(7)] {
         let mut net = three(key);
         net.talk(10 * SECOND, "before");
-        assert!((1..=3).all(|node| net.lapse(node).is_none()), "{:?}", net.log);
+        assert!((1..=3).all(|node| net.vm_event(node).is_none()), "{:?}", net.log);
         let paused = net.nodes.remove(&2).unwrap();
         net.talk(4 * SECOND, "meanwhile");
         net.nodes.insert(2, paused);
         net.behind[2] = 4 * SECOND;
         let resumed = net.now();
-        let lapse = loop {
+        let event = loop {
             net.talk(5 * MS, "after");
-            if let Some(lapse) = net.lapse(2) {
-                break lapse;
+            if let Some(event) = net.vm_event(2) {
+                break event;
             }
             assert!(net.now() < resumed + SECOND / 4 + 5 * MS, "later than the next ping: {:?}", net.log);
         };
         println!("noticed after {:?}", net.now() - resumed);
-        let Lapse::Standstill(time) = lapse else { panic!("{lapse:?}") };
+        let VmEvent::Pause(time) = event else { panic!("{event:?}") };
         assert!(time > 3 * SECOND && time <= 4 * SECOND, "{time:?}");
         net.talk(10 * SECOND, "after");
-        assert!((1..=3).all(|node| net.lapse(node).is_none()), "{:?}", net.log);
+        assert!((1..=3).all(|node| net.vm_event(node).is_none()), "{:?}", net.log);
     }
 }
 

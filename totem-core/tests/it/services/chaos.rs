@@ -16,7 +16,7 @@ pub(crate) struct Report {
     /// From healing until all members had the state.
     pub(crate) healed: Duration,
     pub(crate) faults: Tally,
-    pub(crate) short_way: Tally,
+    pub(crate) fast_path: Tally,
     pub(crate) events: u64,
 }
 
@@ -76,13 +76,13 @@ pub(crate) fn recover(mut world: World, faults: Tally) -> Report {
     super::storage::accept_loss_of_majority(&mut world);
     let healed = world.settle(ms(90_000));
     finish(&mut world);
-    let short_way = world.fast_path();
+    let fast_path = world.fast_path();
     Report {
         answers: world.checker.answered,
         grants: world.checker.held,
         healed,
         faults,
-        short_way,
+        fast_path,
         events: world.steps,
     }
 }

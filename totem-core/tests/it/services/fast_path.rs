@@ -30,8 +30,8 @@ fn command(world: &mut World, i: usize) -> u128 {
 #[test]
 #[ignore = "slow"]
 fn sweep() {
-    let way = sweep_with(fast_path_chaos::run, 100).short_way;
-    assert!(way["delivered"] > 0, "{way:?}");
+    let stats = sweep_with(fast_path_chaos::run, 100).fast_path;
+    assert!(stats["delivered"] > 0, "{stats:?}");
 }
 
 #[test]

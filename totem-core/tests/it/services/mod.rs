@@ -21,7 +21,7 @@ use chaos::Report;
 use std::time::Duration;
 use testnet::{Driver, ms};
 use totem_core::config::Timers;
-use totem_core::link::Lapse;
+use totem_core::link::VmEvent;
 use totem_core::services::{Batch, BootstrapRule, Recovery, Request, RequestId, Standing, Timing};
 use world::{World, id};
 
@@ -133,7 +133,7 @@ fn sweep_with(run: fn(u64) -> Report, seeds: u64) -> Report {
             (total.healed, slowest) = (report.healed, seed);
         }
         report.faults.into_iter().for_each(|(name, n)| *total.faults.entry(name).or_default() += n);
-        report.short_way.into_iter().for_each(|(name, n)| *total.short_way.entry(name).or_default() += n);
+        report.fast_path.into_iter().for_each(|(name, n)| *total.fast_path.entry(name).or_default() += n);
     }
     println!("seeds {seeds:?}: {total:?}, slowest to heal: {slowest}");
     assert!(total.answers[0] > 0 && (total.grants > 0 || seeds.count() == 1));
@@ -216,11 +216,11 @@ fn a_holder_that_was_stopped_does_not_go_on() {
 
 /// A suspected VM pause does not end the lease, unless the others have moved on.
 #[test]
-fn a_doubt_ends_a_lease_only_where_nobody_answers() {
+fn a_suspected_pause_ends_a_lease_only_where_nobody_answers() {
     let (mut world, [first, _]) = rivals(7, Timing::steady);
     for _ in 0..20 {
         let now = world.clock(0);
-        world.with(0, |services| services.handle_doubt(now));
+        world.with(0, |services| services.handle_suspected_pause(now));
         for _ in 0..20 {
             world.run(ms(5));
             assert!(held(&world, 0, first));
@@ -230,7 +230,7 @@ fn a_doubt_ends_a_lease_only_where_nobody_answers() {
     let now = world.clock(0);
     let until = |world: &World| world.services(0).and_then(|services| services.lease());
     let before = until(&world);
-    world.with(0, |services| services.handle_doubt(now));
+    world.with(0, |services| services.handle_suspected_pause(now));
     assert!(until(&world) < before.map(|at| at - ms(1000)), "{before:?} {:?}", until(&world));
 }
 
@@ -239,7 +239,7 @@ fn a_doubt_ends_a_lease_only_where_nobody_answers() {
 fn a_machine_that_was_rolled_back_has_a_new_session() {
     let (mut world, [first, second]) = rivals(8, Timing::brief);
     let now = world.clock(0);
-    world.with(0, |services| services.handle_lapse(now, Lapse::SetBack(1 << 40)));
+    world.with(0, |services| services.handle_vm_event(now, VmEvent::Rollback(1 << 40)));
     assert!(!held(&world, 0, first));
     until_held(&mut world, 1, second);
     put(&mut world, 0, "since");

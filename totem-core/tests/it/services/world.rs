@@ -83,14 +83,14 @@ pub(crate) struct World {
 pub(crate) type Tally = BTreeMap<&'static str, u64>;
 
 fn count(tally: &mut Tally, process: &RawEnsemble) {
-    let way = process.member().short_way().unwrap_or_default();
+    let stats = process.member().fast_path_stats().unwrap_or_default();
     let counts = [
-        ("terms", way.terms),
-        ("delivered", way.delivered),
-        ("unsettled", way.unsettled),
-        ("repeats", way.repeats),
-        ("handovers", way.handovers),
-        ("given up", way.given_up),
+        ("terms", stats.terms),
+        ("delivered", stats.delivered),
+        ("unsettled", stats.unsettled),
+        ("repeats", stats.repeats),
+        ("handovers", stats.handovers),
+        ("given up", stats.given_up),
     ];
     counts.into_iter().for_each(|(name, n)| *tally.entry(name).or_default() += n);
 }
@@ -104,7 +104,7 @@ impl World {
         let timers = Timers::with(&[("token", 1000), ("seqno_unchanged_const", 3)], nodes);
         let member = member::Config { ring: ring::Config::derive(timers.clone()), ..member::Config::for_nodes(&ids) };
         let mut config = Config::new(ids).in_memory();
-        config.short_way = true;
+        config.fast_path = true;
         adjust(&mut config, &timers);
         let machines = (0..nodes).map(|_| {
             let drift = [-drift, drift, net.rng.random_range(-drift..=drift)][net.rng.random_range(0..3)];
@@ -151,7 +151,7 @@ impl World {
         let mut identity = Identity::new(node, run).with_stored(files.state.clone().into()).with_commit(commit);
         identity.nonce = self.net.seed;
         let mut config = self.config.clone();
-        config.short_way &= !machine.ring_only;
+        config.fast_path &= !machine.ring_only;
         let mut ensemble = RawEnsemble::new(member, config, identity, now).unwrap();
         ensemble.with_services(now, Checker::equip);
         if let Some(capacity) = machine.disk.capacity {
@@ -242,7 +242,7 @@ impl World {
 
     /// Whom a node takes for the leader of the fast path.
     pub(crate) fn leader(&self, i: usize) -> Option<usize> {
-        Some(self.machines[i].process.as_ref()?.member().short_way()?.leader?.0 as usize - 1)
+        Some(self.machines[i].process.as_ref()?.member().fast_path_stats()?.leader?.0 as usize - 1)
     }
 
     /// What all processes have done on the fast path.

@@ -243,7 +243,7 @@ impl Transport {
         transport.interface = group.map(|_| Interface::watch(own.ip())).transpose().map_err(RingError::Sockets)?;
         transport.seal = match keys::protection(config)? {
             None => None,
-            Some(Guard::Stock(protection)) => Some(Seal::new(protection, random_seed()?)),
+            Some(Guard::Corosync(protection)) => Some(Seal::new(protection, random_seed()?)),
             Some(Guard::Own(_)) => {
                 let text = "crypto_model metronome needs a node list whose node ids are below 65536";
                 return Err(RingError::Config(text.to_owned()));

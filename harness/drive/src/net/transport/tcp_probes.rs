@@ -33,7 +33,8 @@ impl TcpProbes {
         }
         let Some(links) = member.status().links else { return };
         for link in links.links().filter(|link| member.is_diagnosing(link.remote)) {
-            let liveness = links.lifelines().find(|(host, number, _)| (*host, *number) == (link.host, link.link));
+            let liveness =
+                links.liveness_endpoints().find(|(host, number, _)| (*host, *number) == (link.host, link.link));
             let socket = liveness.and_then(|(_, _, to)| connect(own(link.link)?, to).ok());
             self.pending.extend(socket.map(|socket| (link.remote, socket)));
         }

@@ -5,8 +5,7 @@
 /// counts only at a member that receives from half of the cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-#[doc(alias = "failure_detector")]
-pub struct Signs {
+pub struct FailureDetectors {
     /// The member's liveness connection was closed, and it no longer answers pings. ICMP errors do not count.
     pub closed_ports: bool,
     /// The member was silent on all links until they went down (`knet_ping_timeout`), and for an eighth of the token

@@ -20,7 +20,7 @@ struct Announced {
 
 /// This member's `Quorum`, and what it knows about those of the others.
 #[derive(Clone, Debug)]
-pub(super) struct Electors {
+pub(super) struct CustomQuorum {
     quorum: Quorum,
     announced: BTreeMap<NodeId, Announced>,
     /// Whether enough members for quorum were seen to have this `Quorum`. Every later ring with quorum has one of them,
@@ -28,7 +28,7 @@ pub(super) struct Electors {
     is_established: bool,
 }
 
-impl Electors {
+impl CustomQuorum {
     pub(super) fn new(me: NodeId, quorum: Quorum) -> Self {
         Self { is_established: quorum.decide([me]).is_quorate(), quorum, announced: BTreeMap::new() }
     }
@@ -74,31 +74,31 @@ impl Electors {
 impl VoteQuorum {
     /// Starts a service that decides by `quorum`.
     pub(crate) fn with_quorum(me: NodeId, quorum: Quorum) -> Self {
-        Self::start(me, Options::of(&quorum, me), 0, Some(Electors::new(me, quorum)))
+        Self::start(me, Options::of(&quorum, me), 0, Some(CustomQuorum::new(me, quorum)))
     }
 
     /// The `Quorum` that decides; `None` if Corosync's rules do.
     pub(crate) fn quorum(&self) -> Option<&Quorum> {
-        self.electors.as_ref().map(|electors| &electors.quorum)
+        self.custom.as_ref().map(|custom| &custom.quorum)
     }
 
     /// Checks that no two partitions can act while members change to `new`, at whatever times they do.
     pub(crate) fn check_change(&self, new: &Quorum) -> Result<(), ConfigError> {
-        let Some(electors) = self.electors.as_ref().filter(|electors| electors.quorum != *new) else { return Ok(()) };
-        if !electors.quorum.overlaps(new) {
+        let Some(custom) = self.custom.as_ref().filter(|custom| custom.quorum != *new) else { return Ok(()) };
+        if !custom.quorum.overlaps(new) {
             return Err(ConfigError::TwoQuorums);
         }
         // A member that has `new` already has made this check.
-        let may_change = electors.is_established || electors.members_with(new).next().is_some();
+        let may_change = custom.is_established || custom.members_with(new).next().is_some();
         if may_change { Ok(()) } else { Err(ConfigError::ChangeUnderWay) }
     }
 
     /// Decides by `new` from now on, which was [checked](Self::check_change). Returns whether it differs: the other
     /// members then learn of it in the next ring.
     pub(crate) fn change_quorum(&mut self, new: Quorum) -> bool {
-        let Some(electors) = self.electors.as_mut().filter(|electors| electors.quorum != new) else { return false };
+        let Some(custom) = self.custom.as_mut().filter(|custom| custom.quorum != new) else { return false };
         self.options = Options::of(&new, self.me);
-        *electors = Electors { announced: std::mem::take(&mut electors.announced), ..Electors::new(self.me, new) };
+        *custom = CustomQuorum { announced: std::mem::take(&mut custom.announced), ..CustomQuorum::new(self.me, new) };
         let (votes, expected) = (self.options.votes, self.options.expected_votes);
         let own = self.own();
         (own.votes, own.expected) = (votes, expected);
