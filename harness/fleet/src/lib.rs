@@ -407,7 +407,7 @@ fn open(config: &Config, home: InitialAddresses) -> Result<Handle, JoinError> {
     let (member, mut services, roster, (transport, listener)) =
         open_ensemble(config, plan, start, store.is_some(), now, |plan, roster| {
             let (transport, links, listener) = listen(config, plan, roster.own(), home.listener)?;
-            let (buffer_size, process_id) = (transport.receive_room(), std::process::id());
+            let (buffer_size, process_id) = (transport.receive_buffer_size(), std::process::id());
             Ok((Attachment { links, buffer_size, process_id, reserved }, (transport, listener)))
         })?;
     store.iter().filter_map(Store::capacity).for_each(|bytes| services.handle_capacity(now, bytes));

@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn heartbeat_needs_room_below_the_token() {
+    fn heartbeat_needs_a_margin_below_the_token() {
         assert_eq!(Timers::with(&[("token", 1000), ("heartbeat_failures_allowed", 2)], 2).heartbeat(), Some(ms(526)));
         assert_eq!(Timers::with(&[("token", 1000), ("heartbeat_failures_allowed", 5)], 2).heartbeat(), None);
         assert_eq!(Timers::with(&[], 2).heartbeat(), None);

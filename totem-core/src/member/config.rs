@@ -189,9 +189,9 @@ impl Config {
         let set = ["totem.window_size", "totem.max_messages"].iter().any(|key| config.map.get_u32(key).is_some());
         let mut ring = ring::Config::of(&config.totem);
         let copies = if transport == Transport::Udpu { config.nodes.len().saturating_sub(1) } else { 1 };
-        ring.kin_factor = match set {
+        ring.flow_multiplier = match set {
             true => 1,
-            false => ring::Config::kin_factor(ring.timers.window_size, ring.net_mtu, copies),
+            false => ring::Config::flow_multiplier(ring.timers.window_size, ring.net_mtu, copies),
         };
         let listed = || config.nodes.iter().fold(Quorum::new([]), |all, node| all.votes(NodeId(node.id), node.votes));
         let quorum = quorum.map_or_else(|| Voting::Quorum(listed()), Voting::Corosync);

@@ -514,8 +514,7 @@ impl Member {
 
     /// Sets the driver's receive buffer size in bytes. Without it, [`reconfigure`](Self::reconfigure) can only lower
     /// the limits of flow control.
-    #[doc(alias = "buffer_size")]
-    pub fn set_receive_room(&mut self, bytes: usize) {
+    pub fn set_receive_buffer_size(&mut self, bytes: usize) {
         self.receive_buffer = Some(bytes);
     }
 

@@ -104,9 +104,9 @@ impl Member {
         let (now, listed) = (self.now, new.listed());
         let mut timers = new.ring;
         match self.receive_buffer {
-            Some(bytes) => timers = timers.within_room(bytes),
+            Some(bytes) => timers = timers.fit_receive_buffer(bytes),
             // The factor may have been lowered to the size of the driver's sockets.
-            None => timers.kin_factor = timers.kin_factor.min(self.ring.config().kin_factor),
+            None => timers.flow_multiplier = timers.flow_multiplier.min(self.ring.config().flow_multiplier),
         }
         timers.nodes.clone_from(&listed);
         self.ring.reconfigure(timers);

@@ -88,8 +88,7 @@ impl Packer {
     }
 
     /// Whether the queue has capacity for a message of `size` bytes. [TM-11.4]
-    #[doc(alias = "capacity")]
-    pub fn has_room(&self, size: usize) -> bool {
+    pub fn has_capacity(&self, size: usize) -> bool {
         let need = (size + 2 * self.lengths.len()) / (self.capacity - 16) + 1;
         need <= self.free()
     }

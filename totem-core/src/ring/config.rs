@@ -17,8 +17,8 @@ pub struct Config {
     pub timers: Timers,
     /// The flow control multiplier: scales `window_size` and `max_messages` in rings whose members all run Metronome
     /// and accept it; 1 switches it off, 255 is the most.
-    #[doc(alias = "multiplier")]
-    pub kin_factor: u32,
+    #[cfg_attr(feature = "serde", serde(rename = "kin_factor"))]
+    pub flow_multiplier: u32,
     /// Whether a served request ends the holding of the token.
     pub cancel_token_hold_on_retransmit: bool,
     /// Largest network frame; the ring uses 90 bytes less.
@@ -104,7 +104,7 @@ impl Config {
     /// A configuration with these timers and Corosync's bounds.
     pub fn derive(timers: Timers) -> Self {
         Self {
-            kin_factor: Self::kin_factor(timers.window_size, 1500, 2),
+            flow_multiplier: Self::flow_multiplier(timers.window_size, 1500, 2),
             timers,
             cancel_token_hold_on_retransmit: false,
             net_mtu: 1500,
@@ -119,7 +119,7 @@ impl Config {
 
     /// The factor for this frame size and number of copies that a node sends. Receive buffers must be able to hold the
     /// messages of one rotation, and a line must carry them in a small part of the token timeout.
-    pub fn kin_factor(window_size: u32, net_mtu: usize, copies: usize) -> u32 {
+    pub fn flow_multiplier(window_size: u32, net_mtu: usize, copies: usize) -> u32 {
         let rotation = (window_size as usize).saturating_mul(net_mtu).max(1);
         let factor = (MAX_IN_FLIGHT / rotation).min(OUTGOING / rotation.saturating_mul(copies).max(1));
         factor.clamp(1, 16) as u32
@@ -127,12 +127,11 @@ impl Config {
 
     /// Lowers the multiplier so that a rotation fits the driver's receive buffer size, `bytes`.
     #[must_use]
-    #[doc(alias = "buffer_size")]
-    pub fn within_room(mut self, bytes: usize) -> Self {
+    pub fn fit_receive_buffer(mut self, bytes: usize) -> Self {
         // Systems count up to twice the length of a datagram.
         let rotation = (self.timers.window_size as usize).saturating_mul(2 * self.net_mtu).max(1);
         let factor = u32::try_from(bytes / rotation).unwrap_or(u32::MAX);
-        self.kin_factor = self.kin_factor.min(factor).max(1);
+        self.flow_multiplier = self.flow_multiplier.min(factor).max(1);
         self
     }
 
@@ -163,8 +162,7 @@ impl Config {
     }
 
     /// The capacity of a packet for its length table and data, in bytes. [TM-2]
-    #[doc(alias = "capacity")]
-    pub fn packet_room(&self) -> usize {
+    pub fn packet_capacity(&self) -> usize {
         self.engine_mtu() - 8
     }
 
@@ -188,17 +186,17 @@ mod tests {
     #[test]
     fn frame_sizes() {
         let c = Config::default();
-        assert_eq!((c.engine_mtu(), c.packet_room(), c.queue_len()), (1410, 1402, 2974));
+        assert_eq!((c.engine_mtu(), c.packet_capacity(), c.queue_len()), (1410, 1402, 2974));
     }
 
     #[test]
     fn the_factor_of_rings_of_this_engine_stays_below_what_buffers_and_lines_hold() {
-        assert_eq!(Config::default().kin_factor, 16);
-        let of = |nodes: usize, mtu| Config::kin_factor(50, mtu, nodes - 1);
+        assert_eq!(Config::default().flow_multiplier, 16);
+        let of = |nodes: usize, mtu| Config::flow_multiplier(50, mtu, nodes - 1);
         assert_eq!((of(3, 1500), of(9, 1500), of(16, 1500), of(384, 1500)), (16, 8, 4, 1));
         assert_eq!((of(3, 9000), of(3, 65536), of(1, 1500)), (2, 1, 16));
-        let room = |bytes| Config::default().within_room(bytes).kin_factor;
-        assert_eq!((room(4_358_144), room(425_984), room(0)), (16, 2, 1));
+        let multiplier = |bytes| Config::default().fit_receive_buffer(bytes).flow_multiplier;
+        assert_eq!((multiplier(4_358_144), multiplier(425_984), multiplier(0)), (16, 2, 1));
     }
 
     #[test]

@@ -7,7 +7,7 @@ use crate::wire::OrfToken;
 impl Ring {
     /// The factor that this node accepts, as its join messages say.
     pub(super) fn own_width(&self) -> u8 {
-        self.config.kin_factor.clamp(1, u32::from(u8::MAX)) as u8
+        self.config.flow_multiplier.clamp(1, u32::from(u8::MAX)) as u8
     }
 
     /// Sets the factor to the smallest that a member of the new ring accepts. For Corosync that is 1.

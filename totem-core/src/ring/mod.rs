@@ -239,7 +239,7 @@ impl Ring {
     /// A member that has not started yet: [`handle_interface_up`](Ring::handle_interface_up) starts it. The caller has
     /// [validated](Config::validate) the configuration.
     pub fn new(config: Config, identity: Identity, now: Duration) -> Self {
-        let (room, queue) = (config.packet_room(), config.queue_len());
+        let (capacity, queue) = (config.packet_capacity(), config.queue_len());
         let store = config.store_limit;
         let limit = config.message_limit;
         Self {
@@ -312,8 +312,8 @@ impl Ring {
             my_pbl: 0,
             my_cbl: 0,
             waiting: true,
-            normal: Packer::new(room, queue),
-            sync: Packer::new(room, queue),
+            normal: Packer::new(capacity, queue),
+            sync: Packer::new(capacity, queue),
             config,
         }
     }
@@ -420,7 +420,7 @@ impl Ring {
         }
         self.cancel_hold();
         let packer = if self.waiting { &mut self.sync } else { &mut self.normal };
-        if !packer.has_room(size) {
+        if !packer.has_capacity(size) {
             return Err(SendError::Busy { queued: packer.len() });
         }
         packer.submit(parts, guarantee);
@@ -429,9 +429,8 @@ impl Ring {
     }
 
     /// Whether the queue has capacity for a message of `size` bytes now.
-    #[doc(alias = "capacity")]
-    pub fn has_room(&self, size: usize) -> bool {
-        if self.waiting { self.sync.has_room(size) } else { self.normal.has_room(size) }
+    pub fn has_capacity(&self, size: usize) -> bool {
+        if self.waiting { self.sync.has_capacity(size) } else { self.normal.has_capacity(size) }
     }
 
     /// Synchronisation after the last regular configuration has ended: ordinary messages flow again. [TM-14.3] step 5

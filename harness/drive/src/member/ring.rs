@@ -103,7 +103,7 @@ impl RingDriver {
         let reserved = ring_sequence.saturating_add(member::RESERVED_SEQUENCES);
         // Durable before the member sends anything: a ring id must never be used twice, even after a crash.
         store.save(reserved)?;
-        config.ring = config.ring.within_room(transport.receive_room());
+        config.ring = config.ring.fit_receive_buffer(transport.receive_buffer_size());
         let process_id = std::process::id();
         let identity = Identity { ring_sequence, process_id, ..Identity::new(node, process_id.into()) };
         let origin = Instant::now();

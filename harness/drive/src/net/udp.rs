@@ -296,8 +296,7 @@ impl RingSockets {
     }
 
     /// The smallest receive buffer size of the sockets, in bytes.
-    #[doc(alias = "receive_buffer_size")]
-    pub fn receive_room(&self) -> usize {
+    pub fn receive_buffer_size(&self) -> usize {
         self.receivers.iter().filter_map(|socket| socket.recv_buffer_size().ok()).min().unwrap_or(0)
     }
 

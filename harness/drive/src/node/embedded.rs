@@ -132,7 +132,7 @@ impl Embedded {
         let has_run_unrecorded = std::fs::create_dir(state_dir.join("run")).is_ok() && state_dir.join(FILE).exists();
         let record = Record::read(&state_dir.join("run/node"), has_run_unrecorded);
         config.links = links;
-        config.receive_room = Some(transport.receive_room());
+        config.receive_buffer_size = Some(transport.receive_buffer_size());
         config.process_id = std::process::id();
         config.seed = random()?.iter().take(8).fold(0, |seed, byte| seed << 8 | u64::from(*byte));
         config.initial_cib.get_or_insert_with(|| harness_node::empty_cib().write());

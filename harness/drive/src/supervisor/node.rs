@@ -104,7 +104,7 @@ impl Supervision {
     }
 
     /// Another process of this node takes over, and finds the watchdog running.
-    pub async fn make_room(&mut self) {
+    pub async fn hand_over(&mut self) {
         self.watchdog.iter_mut().for_each(Feeding::abandon);
         self.send(Line::Message(Message::Ends(ExitReason::Replaced)));
         self.close().await;

@@ -58,14 +58,14 @@ fn create_member(
     let (list, used) = (NodeList::of(&plan.engine, &plan.ports), identity.ring_sequence);
     let identity = member::Identity { process_id, ..identity };
     let mut ring = member::Config::of(&plan.engine, None).without_quorum();
-    ring.ring = ring.ring.within_room(buffer_size);
+    ring.ring = ring.ring.fit_receive_buffer(buffer_size);
     let member = match links {
         None => Member::new(ring, identity, now),
         Some(links) => Member::over_links(ring, identity, Knet::with_ports(links, plan.ports, now), now),
     };
     let mut member = member.map_err(|error| ConfigError::Engine(error.to_string()))?;
     member.reserve_sequences(used, reserved);
-    member.set_receive_room(buffer_size);
+    member.set_receive_buffer_size(buffer_size);
     member.introduce(list);
     member.with_links(now, Knet::follow_ports);
     member.with_links(now, Knet::detect_black_holes);

@@ -47,8 +47,7 @@ pub struct NodeConfig {
     /// Ports by node and link, for nodes that do not use the link's own port, such as several nodes on one machine.
     pub ports: BTreeMap<(NodeId, u8), u16>,
     /// Receive buffer size of the driver in bytes, if it is limited.
-    #[doc(alias = "receive_buffer_size")]
-    pub receive_room: Option<usize>,
+    pub receive_buffer_size: Option<usize>,
     /// The driver feeds a watchdog that resets this machine after this time without feeding. It compares the clock
     /// with [`crate::Node::feed_until`] before each feeding.
     pub watchdog: Option<Duration>,
@@ -168,7 +167,7 @@ impl NodeConfig {
             start_state: None,
             links: None,
             ports: BTreeMap::new(),
-            receive_room: None,
+            receive_buffer_size: None,
             watchdog: None,
             watchdog_delay: Duration::ZERO,
             process_id: 1,
@@ -203,8 +202,8 @@ impl NodeConfig {
             ..Identity::new(NodeId(self.id), self.seed)
         };
         let mut config = member::Config { quorum, ..member::Config::of(&self.totem, None) };
-        if let Some(buffer_size) = self.receive_room {
-            config.ring = config.ring.within_room(buffer_size);
+        if let Some(buffer_size) = self.receive_buffer_size {
+            config.ring = config.ring.fit_receive_buffer(buffer_size);
         }
         let mut member = match self.links.clone() {
             None => Member::new(config, identity, now),

@@ -315,7 +315,7 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
         life: incarnation,
         initial_cib: Some(empty_cib().write()),
         links,
-        receive_room: Some(transport.receive_room()),
+        receive_buffer_size: Some(transport.receive_buffer_size()),
         process_id: std::process::id(),
         start_state: arguments.start_state.or_else(StartState::of_environment).map(StartState::is_standby),
         features: vec![RECORDS.to_owned()],
@@ -369,7 +369,7 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
         let end = tokio::select! {
             end = drive_supervised(node, adapters, &mut supervision, beside) => end,
             _caller = takeover.wanted() => {
-                supervision.make_room().await;
+                supervision.hand_over().await;
                 println!("another start of this node replaces it, and takes over its services");
                 return Ok(());
             }

@@ -149,7 +149,7 @@ impl Member {
     /// token and the ring's other users.
     fn bounds(&self) -> Bounds {
         let ring = self.ring.config();
-        let frames = (ring.timers.window_size as usize).saturating_mul(ring.kin_factor as usize);
+        let frames = (ring.timers.window_size as usize).saturating_mul(ring.flow_multiplier as usize);
         let round = frames.saturating_mul(ring.net_mtu);
         // Systems count up to twice the length of a datagram.
         let window = (self.receive_buffer.map_or(round, |receive_buffer| round.min(receive_buffer / 2)) / 2)

@@ -58,7 +58,7 @@ impl Transport {
         protection: Option<Guard>,
     ) -> Result<(), RingError> {
         let mut open = self.prepare(member, config, protection.as_ref())?;
-        member.set_receive_room(self.receive_room());
+        member.set_receive_buffer_size(self.receive_buffer_size());
         if !self.linked {
             return keys::apply(member, now, config, protection);
         }

@@ -445,9 +445,8 @@ impl Transport {
     }
 
     /// The smallest receive buffer size of the links, in bytes.
-    #[doc(alias = "receive_buffer_size")]
-    pub fn receive_room(&self) -> usize {
-        self.sockets.values().map(RingSockets::receive_room).min().unwrap_or(0)
+    pub fn receive_buffer_size(&self) -> usize {
+        self.sockets.values().map(RingSockets::receive_buffer_size).min().unwrap_or(0)
     }
 
     /// Puts a datagram into the batch of its link.

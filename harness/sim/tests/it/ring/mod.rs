@@ -67,7 +67,7 @@ fn an_idle_ring_holds_the_token_and_lets_go_at_once() {
 
 /// How many frames the first of two rings sends before the token, and how many after it, in a visit in which it has
 /// much to send.
-fn around_the_token(accelerated: u32, kin: bool) -> (usize, usize) {
+fn around_the_token(accelerated: u32, is_metronome: bool) -> (usize, usize) {
     let mut rings = [1, 2].map(|node| {
         let identity = Identity { node: NodeId(node), ring_sequence: 0, seed: 1 };
         let mut ring = Ring::new(Config::default(), identity, Duration::ZERO);
@@ -83,7 +83,7 @@ fn around_the_token(accelerated: u32, kin: bool) -> (usize, usize) {
             while let Some(output) = rings[i].poll_output() {
                 match output {
                     Output::Multicast { datagram } | Output::Unicast { datagram, .. } => {
-                        let datagram = if kin { datagram } else { as_corosync(datagram) };
+                        let datagram = if is_metronome { datagram } else { as_corosync(datagram) };
                         let kind = Header::decode(&datagram).unwrap().kind;
                         sent.extend(match kind {
                             Kind::Multicast => Some('m'),

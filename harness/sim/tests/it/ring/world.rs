@@ -53,8 +53,8 @@ impl World {
     pub(crate) fn start(&mut self, i: usize) {
         let identity = Identity { node: id(i), ring_sequence: self.machines[i].stored, seed: self.net.seed };
         // rings are as wide as their narrowest member
-        let kin_factor = 1 + (self.net.seed + i as u64) as u32 % self.config.kin_factor;
-        let mut ring = Ring::new(Config { kin_factor, ..self.config.clone() }, identity, self.net.now);
+        let flow_multiplier = 1 + (self.net.seed + i as u64) as u32 % self.config.flow_multiplier;
+        let mut ring = Ring::new(Config { flow_multiplier, ..self.config.clone() }, identity, self.net.now);
         // Some let messages follow the token, others do not: nobody has to know of it.
         ring.accelerate([0, 4, 1000][(self.net.seed as usize + 2 * i) % 3]);
         ring.count_from(self.first_seq);
