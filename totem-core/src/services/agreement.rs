@@ -85,7 +85,8 @@ impl Agreement {
         let wait = hellos.values().map(|hello| hello.timing.wait()).fold(screening.longest_wait, Ord::max);
         // A restarted member may have been the only witness of a holder's latest ring. [SV-12.6] rule 3
         let continuous = bootstrap_voters.is_none() && majority(voters, &who(&|hello| hello.continuous));
-        let arrival = |(&node, hello): (&NodeId, &Hello)| Arrival { node, run: hello.run, timing: hello.timing };
+        let arrival =
+            |(&node, hello): (&NodeId, &Hello)| Arrival { node, incarnation: hello.incarnation, timing: hello.timing };
         Some(Self {
             ring: first.ring,
             members: hellos.iter().map(arrival).collect(),

@@ -53,8 +53,8 @@ pub struct Config {
     pub state_version: u32,
     /// The cluster exists already, so this member never bootstraps one with other members that have no state.
     pub existing: bool,
-    /// Which members must be present to start a cluster in which none has a state. [`found`](super::Services::found)
-    /// overrides it.
+    /// Which members must be present to start a cluster in which none has a state.
+    /// [`force_bootstrap`](super::Services::force_bootstrap) overrides it.
     pub bootstrap: BootstrapRule,
 }
 
@@ -189,8 +189,8 @@ pub enum Recovery {
     /// Continue from the best state present, losing what only the absent voters had. Suits caches, locks and ephemeral
     /// data. Locks stay safe: none is granted until all former leases have expired.
     Present,
-    /// Wait for a majority with state, for all voters, or for [`Services::found`](super::Services::found). This is the
-    /// default.
+    /// Wait for a majority with state, for all voters, or for
+    /// [`Services::force_bootstrap`](super::Services::force_bootstrap). This is the default.
     Remember,
 }
 
@@ -225,8 +225,7 @@ pub struct Identity {
     /// The node id, as in the ring.
     pub node: NodeId,
     /// The incarnation number, which should differ for each start of this node. [`Start`](super::Start) derives it.
-    #[doc(alias = "incarnation")]
-    pub run: u64,
+    pub incarnation: u64,
     /// The file that [`Output::Persist`](super::Output) wrote in earlier runs; empty if there is none. A last record
     /// that was only half written is left out.
     pub stored: Bytes,
@@ -240,8 +239,8 @@ pub struct Identity {
 
 impl Identity {
     /// A member without stored state.
-    pub fn new(node: NodeId, run: u64) -> Self {
-        Self { node, run, stored: Bytes::new(), nonce: run, commits: false, commit: None }
+    pub fn new(node: NodeId, incarnation: u64) -> Self {
+        Self { node, incarnation, stored: Bytes::new(), nonce: incarnation, commits: false, commit: None }
     }
 
     /// With what earlier runs have stored.

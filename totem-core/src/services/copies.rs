@@ -164,7 +164,7 @@ impl States {
         self.initials.record(name, session, map)
     }
 
-    pub(super) fn register_apart(&mut self, name: &str) -> bool {
+    pub(super) fn register_external(&mut self, name: &str) -> bool {
         if self.is_registered(name) {
             return false;
         }

@@ -179,12 +179,12 @@ impl Services {
         let evidence = |part: Part| move |report: &Report| part(report, &own)?.evidence(&part(&own, &own)?);
         let matches = |part: Part, report: &Report| Some(part(report, &own)?.matches(&part(&own, &own)?));
         let (replies, content) = (evidence(Report::replies), evidence(Report::content));
-        let run = |node: &NodeId| self.view.hellos().get(node).map(|hello| hello.run);
+        let incarnation = |node: &NodeId| self.view.hellos().get(node).map(|hello| hello.incarnation);
         // Two programs may write equal states differently. That is not the cause if they once wrote the same, and
         // others still do.
         let by_content = reference(reports, content);
         let has_matched =
-            |node: &NodeId| self.comparisons.matched.get(&(state.to_owned(), *node)).copied() == run(node);
+            |node: &NodeId| self.comparisons.matched.get(&(state.to_owned(), *node)).copied() == incarnation(node);
         let by_replies = reference(reports, replies);
         let lead = |group: &BTreeSet<NodeId>, part: Part| {
             let same = reports.values().filter(|report| evidence(part)(report) == evidence(part)(&own)).count();
@@ -206,8 +206,8 @@ impl Services {
                 || (has_differed && (own.deferred || report.deferred || own.state_version != report.state_version))
             {
                 differing.push(*node);
-            } else if let Some(run) = has_same_content.and(run(node)) {
-                self.comparisons.matched.insert((state.to_owned(), *node), run);
+            } else if let Some(incarnation) = has_same_content.and(incarnation(node)) {
+                self.comparisons.matched.insert((state.to_owned(), *node), incarnation);
             }
         }
         self.view.checks_mut().set_differing(state, differing);

@@ -75,10 +75,9 @@ impl Services {
     /// Registers an external state, which the user drives with [`poll_step`](Self::poll_step). A command for it is
     /// [done](super::Outcome::Done) once it is ordered; the reply is what the user's state returns for it. `false` if
     /// the name is registered already, or has stopped.
-    #[doc(alias = "external")]
-    pub fn register_apart(&mut self, name: &str) -> bool {
+    pub fn register_external(&mut self, name: &str) -> bool {
         let base = self.replica.copies.replay_base(name);
-        let registered = self.registration_error(name).is_none() && self.replica.copies.register_apart(name);
+        let registered = self.registration_error(name).is_none() && self.replica.copies.register_external(name);
         if registered {
             self.begin_replay(name, base);
         }

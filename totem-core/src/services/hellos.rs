@@ -31,7 +31,7 @@ impl HelloState {
         &mut self,
         config: &Config,
         membership: &Membership,
-        run: u64,
+        incarnation: u64,
         (voters, limits, history): (BTreeSet<NodeId>, Limits, Option<History>),
     ) -> Hello {
         debug_assert!(membership.is_synchronised(), "the participants may be those of an earlier ring");
@@ -40,7 +40,7 @@ impl HelloState {
             ring: membership.ring(),
             members: membership.participants().clone(),
             serial: self.serial,
-            run,
+            incarnation,
             timing: config.timing,
             limits,
             voters,

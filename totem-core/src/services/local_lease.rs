@@ -148,14 +148,14 @@ impl Services {
     /// Reports a VM pause or snapshot rollback, from [`Member::take_vm_event`](crate::member::Member::take_vm_event).
     ///
     /// A pause is inferred from one peer's clock, which may be wrong, so it is treated as in
-    /// [`handle_suspected_pause`](Self::handle_suspected_pause). After a rollback the member gets the state again and a new session, and
-    /// loses its locks.
+    /// [`handle_suspected_pause`](Self::handle_suspected_pause). After a rollback the member gets the state again and a
+    /// new session, and loses its locks.
     pub fn handle_vm_event(&mut self, now: Duration, event: VmEvent) {
         match event {
             VmEvent::Pause(_) => self.handle_suspected_pause(now),
-            VmEvent::Rollback(run) => {
+            VmEvent::Rollback(incarnation) => {
                 self.handle_suspended(now);
-                self.restart_session(run);
+                self.restart_session(incarnation);
             }
         }
     }

@@ -58,7 +58,7 @@ pub struct Services {
     /// The token timeout, or the lease if that is shorter. Delays are judged by it.
     pub(super) failure_timeout: Duration,
     pub(super) me: NodeId,
-    pub(super) run: u64,
+    pub(super) incarnation: u64,
     /// This member's share of the identity, if a cluster is bootstrapped.
     pub(super) nonce: u64,
     pub(super) now: Duration,
@@ -128,7 +128,7 @@ impl Services {
             failure_timeout: config.timing.length,
             config,
             me: identity.node,
-            run: identity.run,
+            incarnation: identity.incarnation,
             nonce: identity.nonce,
             now,
             connection: None,
@@ -381,8 +381,7 @@ impl Services {
     /// continue from the best remaining state. **First make sure that the others are off**, or there will be two
     /// clusters. Does nothing if a majority has state. If no member has state, it ends the
     /// [wait for the absent voters](Self::awaited_for_bootstrap).
-    #[doc(alias = "bootstrap")]
-    pub fn found(&mut self, now: Duration) {
+    pub fn force_bootstrap(&mut self, now: Duration) {
         self.enter(now);
         self.hello_state.force_bootstrap();
         self.view.send(&Message::ViewChange, Guarantee::Safe);
@@ -581,8 +580,8 @@ impl Services {
     }
 
     /// Rejoins with a new session, because the replica and the session's request numbers may be stale.
-    pub(super) fn restart_session(&mut self, run: u64) {
-        self.run = run;
+    pub(super) fn restart_session(&mut self, incarnation: u64) {
+        self.incarnation = incarnation;
         self.hello_state.note_rollback();
         self.end_view();
         self.view.send(&Message::ViewChange, Guarantee::Safe);

@@ -182,7 +182,7 @@ pub(super) struct Hello {
     pub(super) members: BTreeSet<NodeId>,
     /// Names this message among those of its sender.
     pub(super) serial: u64,
-    pub(super) run: u64,
+    pub(super) incarnation: u64,
     pub(super) timing: Timing,
     pub(super) limits: Limits,
     /// The voters by its copy of the state, or by its configuration if it has none.
@@ -200,7 +200,7 @@ pub(super) struct Hello {
 }
 
 wire!(struct Hello {
-    ring, members, serial, run, timing, limits, voters, history, continuous, remember, force_bootstrap, failures
+    ring, members, serial, incarnation, timing, limits, voters, history, continuous, remember, force_bootstrap, failures
 });
 
 #[cfg(test)]
@@ -216,7 +216,7 @@ mod tests {
             ring: RingId::new(NodeId(1), 9),
             members: [NodeId(1), NodeId(2)].into(),
             serial: 3,
-            run: 4,
+            incarnation: 4,
             timing: Timing::new(Duration::from_secs(1)),
             limits: Limits::default(),
             voters: [NodeId(1)].into(),

@@ -120,7 +120,10 @@ impl Services {
         if complete && self.mirror.shown_era.replace(ledger.era) != Some(ledger.era) {
             let present = ledger.sessions.iter().filter(|(_, session_state)| session_state.present);
             let members = present
-                .map(|(session, session_state)| Participant { node: session.node, run: session_state.run })
+                .map(|(session, session_state)| Participant {
+                    node: session.node,
+                    incarnation: session_state.incarnation,
+                })
                 .collect();
             let view = self.last_members.next_view(ledger.ring, members, Primary::Yes, Vec::new());
             self.emit(Event::View(view));

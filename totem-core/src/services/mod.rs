@@ -47,7 +47,7 @@
 //! | | MessageSend | [`Request::send`]; a full queue refuses |
 //! | | (lost with the receiver) | [`Request::confirm`], [`Request::give_back`]: redelivered until confirmed |
 //! | | QueueGroupCreate | several members receive from one queue |
-//! | TMR | TimerStart, periodic | [`Request::timer`], [`Request::again_and_again`]: sends to a queue |
+//! | TMR | TimerStart, periodic | [`Request::timer`], [`Request::periodic`]: sends to a queue |
 //! | | TimerCancel | [`Request::cancel_timer`] |
 //!
 //! # After a loss
@@ -55,13 +55,15 @@
 //! - No majority of the voters is present: wait for more of them.
 //! - A node is permanently lost: [`Request::add_voter`] for the new one, then [`Request::remove_voter`] for the old.
 //! - [`Primary::NoMemory`], most present voters have lost their state: start those that have it, or call
-//!   [`Services::found`] if they will not return.
-//! - [`View::awaited`] is not empty, no member has state: start the awaited voters, or call [`Services::found`].
+//!   [`Services::force_bootstrap`] if they will not return.
+//! - [`View::awaited`] is not empty, no member has state: start the awaited voters, or call
+//!   [`Services::force_bootstrap`].
 //! - [`Primary::Damaged`], most voters have damaged storage: restore a [`Backup`], or accept the loss with
-//!   [`Services::found`].
+//!   [`Services::force_bootstrap`].
 //! - [`Primary::Foreign`], members have the states of different clusters: give each the right files, or none.
 //! - [`Health::refused`] names members: upgrade them to 0.6.0 first, or stop them.
-//! - A majority is permanently lost: make sure that its machines are off, then call [`Services::found`] on a survivor.
+//! - A majority is permanently lost: make sure that its machines are off, then call [`Services::force_bootstrap`]
+//!   on a survivor.
 //! - A lock holder was fenced: call [`Services::handle_fenced`], so that nobody waits for its lease.
 
 mod agreement;

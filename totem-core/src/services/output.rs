@@ -172,7 +172,7 @@ pub enum Primary {
         needed: usize,
     },
     /// Enough voters are present, but too few have state. It takes more of those, all voters, or
-    /// [`Services::found`](super::Services::found).
+    /// [`Services::force_bootstrap`](super::Services::force_bootstrap).
     NoMemory {
         /// Voters that have state.
         remember: usize,
@@ -180,7 +180,7 @@ pub enum Primary {
         needed: usize,
     },
     /// So many voters have damaged files, or none, that an acknowledged change may be lost. A backup or
-    /// [`Services::found`](super::Services::found) helps.
+    /// [`Services::force_bootstrap`](super::Services::force_bootstrap) helps.
     #[non_exhaustive]
     Damaged {
         /// The number of voters with damaged or missing files.
@@ -199,8 +199,7 @@ pub struct Participant {
     /// The member's node.
     pub node: NodeId,
     /// The member's incarnation number, which changes with each restart.
-    #[doc(alias = "incarnation")]
-    pub run: u64,
+    pub incarnation: u64,
 }
 
 /// An entry of the map.

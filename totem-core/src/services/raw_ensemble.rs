@@ -77,8 +77,8 @@ impl RawEnsemble {
     ) -> Result<Result<Self, E>, StartError> {
         let Start { node, entropy, ring_sequence, state, commit } = start;
         // Every start reserves higher sequences before it is heard, so this differs even if `entropy` does not.
-        let run = link(entropy.into(), &ring_sequence.to_le_bytes()) as u64;
-        let identity = Identity::new(node, run).with_stored(state).with_commit(commit);
+        let incarnation = link(entropy.into(), &ring_sequence.to_le_bytes()) as u64;
+        let identity = Identity::new(node, incarnation).with_stored(state).with_commit(commit);
         let mut services = Services::new(config, identity, now)?;
         let identity = member::Identity { ring_sequence, ..member::Identity::new(node, entropy) };
         match ring(&mut services, identity) {

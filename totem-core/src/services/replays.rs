@@ -133,7 +133,8 @@ impl Services {
 
     /// A report verifies a replay if its member has run since the command, or has the version that sent it.
     pub(super) fn note_witness(&mut self, state: &str, from: NodeId, report: &Report) {
-        let session = self.view.hellos().get(&from).and_then(|hello| self.replica.ledger.session(from, hello.run));
+        let session =
+            self.view.hellos().get(&from).and_then(|hello| self.replica.ledger.session(from, hello.incarnation));
         let Some(Replay { unrecorded, .. }) = self.replays.0.get_mut(state) else { return };
         unrecorded.take_if(|it| it.version == report.state_version || session.is_some_and(|own| own.opened < it.at));
     }

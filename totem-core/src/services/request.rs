@@ -136,8 +136,7 @@ impl Request {
 
     /// Makes a timer periodic.
     #[must_use]
-    #[doc(alias = "periodic")]
-    pub fn again_and_again(mut self) -> Self {
+    pub fn periodic(mut self) -> Self {
         if let What::Operation(Operation::Timer { timer: Some(timer), .. }) = &mut self.what {
             timer.again = true;
         }
@@ -522,7 +521,8 @@ pub enum Refusal {
     #[error("withdrawn: it was cancelled, or this member has left")]
     Withdrawn,
     /// The cluster is not bootstrapped: no present member has state, but absent voters may. Nothing is stored until
-    /// they have joined, or [`Services::found`](super::Services::found) is called. Never sent on the wire.
+    /// they have joined, or [`Services::force_bootstrap`](super::Services::force_bootstrap) is called. Never sent on
+    /// the wire.
     #[error("writes are refused until all voters have joined once: an absent one may hold newer data")]
     #[doc(alias = "NotBootstrapped")]
     Unfounded,

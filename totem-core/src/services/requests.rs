@@ -426,7 +426,7 @@ impl Services {
     /// The view is active: requests in flight are answered from the state, or resent. Their numbers prevent double
     /// execution.
     pub(super) fn resume(&mut self) {
-        let session = self.replica.ledger.session(self.me, self.run);
+        let session = self.replica.ledger.session(self.me, self.incarnation);
         if session != self.session() {
             self.requests.session = session;
             self.begin_session();
@@ -475,7 +475,7 @@ impl Services {
 
     /// Asks for a new session. The others end the old one, as that of a member that has died.
     pub(super) fn abandon_session(&mut self) {
-        (self.run, self.requests.session) = (link(0, &self.run.to_le_bytes()) as u64, None);
+        (self.incarnation, self.requests.session) = (link(0, &self.incarnation.to_le_bytes()) as u64, None);
         self.begin_session();
         self.view.send(&Message::ViewChange, Guarantee::Safe);
     }

@@ -64,7 +64,7 @@ impl Services {
         }
     }
 
-    /// Whether this member tells the view that the cluster exists. Members of release 0.6.0 heed that too, so all
+    /// Whether this member tells the view that the cluster exists. Members of release 0.6.0 obey that too, so all
     /// decide alike. It has no effect beside a member with a state. [SV-19] rule 6
     pub(super) fn refuses_bootstrap(&self) -> bool {
         let joins = !self.status.is_initialised() && matches!(self.config.bootstrap, BootstrapRule::Join(_));
@@ -94,11 +94,12 @@ impl Services {
             departed.clear();
         }
         match change {
-            Change::Activate { members, .. } => departed.retain(|node, run| {
-                ledger.voters.contains(node) && !members.iter().any(|it| it.node == *node && it.run != *run)
+            Change::Activate { members, .. } => departed.retain(|node, incarnation| {
+                ledger.voters.contains(node)
+                    && !members.iter().any(|it| it.node == *node && it.incarnation != *incarnation)
             }),
             Change::Command(command) if matches!(command.operation, Operation::Leave) => {
-                departed.extend(ledger.sessions.get(&command.session).map(|it| (command.session.node, it.run)));
+                departed.extend(ledger.sessions.get(&command.session).map(|it| (command.session.node, it.incarnation)));
             }
             _ => {}
         }

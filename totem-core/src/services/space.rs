@@ -25,7 +25,7 @@ const MAX_DELAY: Duration = Duration::from_secs(2);
 /// What a member says about its volume: before each `Hello`, and whenever the others' estimate is off.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) struct SpaceReport {
-    run: u64,
+    incarnation: u64,
     number: u64,
     /// The last change that `free` accounts for.
     history: History,
@@ -43,7 +43,7 @@ pub(super) struct SpaceReport {
     waiting: bool,
 }
 
-wire!(struct SpaceReport { run, number, history, capacity, free, compacted, intact, failing, queued, waiting });
+wire!(struct SpaceReport { incarnation, number, history, capacity, free, compacted, intact, failing, queued, waiting });
 
 #[derive(Default)]
 pub(super) struct Space {
@@ -152,7 +152,7 @@ impl Services {
         let (disk, capacity) = (&self.disk, self.space.capacity?);
         let is_stuck = disk.is_used() && !disk.is_appending() && !self.snapshot_fits();
         Some(SpaceReport {
-            run: self.run,
+            incarnation: self.incarnation,
             number: self.space.sent.number + 1,
             history: self.replica.history,
             capacity,
@@ -211,8 +211,8 @@ impl Services {
 
     /// The report of a member of this view. One without a known capacity sends none.
     fn space_of(&self, node: &NodeId) -> Option<&SpaceReport> {
-        let run = self.view.hellos().get(node)?.run;
-        self.space.reports.get(node).filter(|report| report.run == run)
+        let incarnation = self.view.hellos().get(node)?.incarnation;
+        self.space.reports.get(node).filter(|report| report.incarnation == incarnation)
     }
 
     /// Whether a majority of the voters is known to keep files.

@@ -84,7 +84,8 @@ impl Services {
         }
         let (voters, limits) = self.own_settings();
         let (history, unverified) = self.status.rank(self.replica.history);
-        let hello = self.hello_state.next_hello(&self.config, &self.membership, self.run, (voters, limits, history));
+        let hello =
+            self.hello_state.next_hello(&self.config, &self.membership, self.incarnation, (voters, limits, history));
         // These go first, so that every member has them when the last `Hello` makes it decide.
         self.introduce_space();
         self.send_extension(&Extension::Details { serial: hello.serial, details: self.own_details(unverified) });
@@ -230,7 +231,8 @@ impl Services {
         if self.membership.is_transitional() {
             return;
         }
-        let members: Vec<_> = agreement.members().iter().map(|m| Participant { node: m.node, run: m.run }).collect();
+        let members: Vec<_> =
+            agreement.members().iter().map(|m| Participant { node: m.node, incarnation: m.incarnation }).collect();
         let awaited = agreement.awaited().into_iter().chain(self.screening.awaited.iter().copied()).collect();
         let view = self.last_members.next_view(agreement.ring(), members, agreement.standing(), awaited);
         self.emit(Event::View(view));

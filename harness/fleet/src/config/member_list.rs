@@ -443,7 +443,7 @@ impl Fleet {
     pub async fn go_on_without_majority(&self) {
         self.call(|core| {
             let now = core.clock.now();
-            core.services.found(now);
+            core.services.force_bootstrap(now);
         })
         .await;
     }

@@ -257,7 +257,8 @@ impl Fleet {
         let (queue, finished) = WorkQueue::new(sender);
         start(Box::pin(StateTask { name: name.clone(), work, finished, mailbox, failure: None }.run(me, state)))?;
         let registered = self.call(move |core| {
-            let is_new = core.services.register_apart(&name) && core.state_tasks.insert(name.clone(), queue).is_none();
+            let is_new =
+                core.services.register_external(&name) && core.state_tasks.insert(name.clone(), queue).is_none();
             is_new.then(|| look(core, &name, |_: &S| ()))
         });
         let is_new = match registered.await.ok_or(StateError::Left)? {

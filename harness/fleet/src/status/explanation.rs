@@ -31,9 +31,8 @@ pub enum Why {
         ahead: Vec<String>,
     },
     /// The holder is gone, and its lease is expiring. It may still be working until then.
-    #[doc(alias = "Expiring")]
     #[non_exhaustive]
-    Lapsing {
+    Expiring {
         /// The name of the lock or election.
         name: String,
         /// The holder, or `None` if the fleet has just started and cannot know it.
@@ -68,10 +67,10 @@ impl fmt::Display for Why {
                 f,
                 "{by} holds '{name}' under token {token}, until it hands over or fails to renew its lease of {lease:?}"
             ),
-            Why::Lapsing { name, by: Some(by), left } => {
+            Why::Expiring { name, by: Some(by), left } => {
                 write!(f, "{by} held '{name}' and is gone: its lease expires in {} ms", left.as_millis())
             }
-            Why::Lapsing { name, by: None, left } => {
+            Why::Expiring { name, by: None, left } => {
                 write!(
                     f,
                     "the fleet has just started: any earlier lease of '{name}' expires in {} ms",
@@ -95,7 +94,7 @@ impl std::error::Error for Why {}
 
 impl Why {
     pub(crate) fn is_about(&self, lock: &str) -> bool {
-        matches!(self, Why::Held { name, .. } | Why::Lapsing { name, .. } | Why::Free { name, .. }
+        matches!(self, Why::Held { name, .. } | Why::Expiring { name, .. } | Why::Free { name, .. }
             | Why::Uncommitted { name } if name == lock)
     }
 }
@@ -116,7 +115,7 @@ impl Core {
         let holder = services.holders(&name).first().copied();
         let by = holder.map(|holder| roster.name(holder.session.node));
         if let Some(end) = services.lease_ends(holder.map(|holder| holder.session)) {
-            return Why::Lapsing { name, by, left: end.saturating_sub(self.clock.now()) };
+            return Why::Expiring { name, by, left: end.saturating_sub(self.clock.now()) };
         }
         let is_unconfirmed = self.shared.lease() <= self.clock.now();
         let is_withheld = holder.map_or(is_unconfirmed, |holder| {

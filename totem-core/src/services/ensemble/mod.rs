@@ -136,12 +136,12 @@ impl<S: StateMachine> Ensemble<S> {
         let start = Start { node: id, entropy, ring_sequence: content.ring_sequence, state, commit };
         let raw = RawEnsemble::open(config.services(), start, now, |services, identity| {
             services.watch(members::PREFIX, None);
-            services.register_apart(STATE);
+            services.register_external(STATE);
             Member::new(config.member(), identity, now)
         })?
         .map_err(OpenError::Members)?;
         let mut ensemble = Self {
-            store: Store::new(id, raw.services().run, content),
+            store: Store::new(id, raw.services().incarnation, content),
             raw,
             runner: Some(Box::new(Runner::new(id, Typed::new(initial))?)),
             members: Members::new(id, &config.members),
@@ -266,7 +266,7 @@ impl<S: StateMachine> Ensemble<S> {
     #[doc(alias = "force_quorum")]
     pub fn go_on_without_majority(&mut self, now: Duration) {
         if !self.has_left {
-            self.raw.with_services(now, |services| services.found(now));
+            self.raw.with_services(now, |services| services.force_bootstrap(now));
             self.settle(now);
         }
     }

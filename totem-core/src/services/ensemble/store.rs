@@ -43,7 +43,7 @@ impl FileWrite {
 /// Names a write. That of another write, or of an earlier start, confirms nothing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Ticket {
-    run: u64,
+    incarnation: u64,
     number: u64,
 }
 
@@ -57,7 +57,7 @@ struct Head {
     ticket: Ticket,
 }
 
-wire!(struct Ticket { run, number });
+wire!(struct Ticket { incarnation, number });
 wire!(struct Head { node, ring_sequence, commit, ticket });
 
 /// What a file holds.
@@ -167,10 +167,10 @@ pub(super) struct Store {
 
 impl Store {
     /// The first write replaces the file, whose end or name may not be durable after a crash of the process.
-    pub(super) fn new(node: NodeId, run: u64, content: Content) -> Self {
+    pub(super) fn new(node: NodeId, incarnation: u64, content: Content) -> Self {
         let Content { ring_sequence, state, commit } = content;
         let queued = Batch { replaces: true, state: vec![state], commit, fulfils: Confirmed::default() };
-        let (ticket, last_frame) = (Ticket { run, number: 0 }, Confirmed::default());
+        let (ticket, last_frame) = (Ticket { incarnation, number: 0 }, Confirmed::default());
         Self { node, ticket, ring_sequence, end: (0, 0), queued, writing: None, last_frame, retry_at: None }
     }
 

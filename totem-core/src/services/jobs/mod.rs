@@ -99,7 +99,7 @@ impl Services {
 
     fn next_job_id(&mut self) -> Id {
         self.jobs.last_id += 1;
-        let (at, member) = (self.delivered(), link(0, &(self.me, self.run).encoded()) as u64);
+        let (at, member) = (self.delivered(), link(0, &(self.me, self.incarnation).encoded()) as u64);
         let mut id = Id::default();
         id.copy_from_slice([at.ring, at.number, self.jobs.last_id, member].map(u64::to_be_bytes).as_flattened());
         id

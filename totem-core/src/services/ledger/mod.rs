@@ -225,8 +225,10 @@ wire!(struct Ledger {
 
 impl Ledger {
     /// The session of a run of a node.
-    pub(super) fn session(&self, node: NodeId, run: u64) -> Option<Session> {
-        let of = |(session, session_state): (&Session, &SessionState)| (session_state.run == run).then_some(*session);
+    pub(super) fn session(&self, node: NodeId, incarnation: u64) -> Option<Session> {
+        let of = |(session, session_state): (&Session, &SessionState)| {
+            (session_state.incarnation == incarnation).then_some(*session)
+        };
         self.sessions.range(sessions_of(node)).rev().find_map(of)
     }
 

@@ -12,16 +12,16 @@ use std::time::Duration;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(in crate::services) struct Arrival {
     pub(in crate::services) node: NodeId,
-    pub(in crate::services) run: u64,
+    pub(in crate::services) incarnation: u64,
     pub(in crate::services) timing: Timing,
 }
 
-wire!(struct Arrival { node, run, timing });
+wire!(struct Arrival { node, incarnation, timing });
 
 /// A member's lease, and the state that deduplicates its requests.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(in crate::services) struct SessionState {
-    pub(in crate::services) run: u64,
+    pub(in crate::services) incarnation: u64,
     /// The holder's L and rho, from which the others compute their wait. [SV-12.15]
     pub(in crate::services) timing: Timing,
     pub(in crate::services) present: bool,
@@ -33,7 +33,7 @@ pub(in crate::services) struct SessionState {
     pub(in crate::services) answers: Answers,
 }
 
-wire!(struct SessionState { run, timing, present, renewed, last, answers });
+wire!(struct SessionState { incarnation, timing, present, renewed, last, answers });
 
 /// Determines when the lease of an absent holder expires.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -140,7 +140,8 @@ impl Ledger {
         (self.ring, self.era) = (ring, self.era + 1);
         for (session, session_state) in &mut self.sessions {
             // A restarted node does not inherit its old session: what that incarnation began may still be in flight.
-            session_state.present = members.iter().any(|m| m.node == session.node && m.run == session_state.run);
+            session_state.present =
+                members.iter().any(|m| m.node == session.node && m.incarnation == session_state.incarnation);
             // Without a majority that kept running, an absent holder may have renewed in a ring unknown here. Later
             // views must then not count from an earlier ring than this one.
             if session_state.present || !continuous {
@@ -152,10 +153,16 @@ impl Ledger {
         {
             unknown_holders.renewed = ring;
         }
-        for &Arrival { node, run, timing } in members {
-            if self.session(node, run).is_none() {
-                let session_state =
-                    SessionState { run, timing, present: true, renewed: ring, last: 0, answers: Answers::default() };
+        for &Arrival { node, incarnation, timing } in members {
+            if self.session(node, incarnation).is_none() {
+                let session_state = SessionState {
+                    incarnation,
+                    timing,
+                    present: true,
+                    renewed: ring,
+                    last: 0,
+                    answers: Answers::default(),
+                };
                 self.sessions.insert(Session { node, opened: at }, session_state);
             }
         }

@@ -40,7 +40,7 @@ impl Table {
 
     fn view(&mut self, ring: u64, members: &[u32], bootstrap: Option<Bootstrap>) {
         let timing = Timing::new(Duration::from_secs(1));
-        let arrival = |node: &u32| Arrival { node: NodeId(*node), run: 1, timing };
+        let arrival = |node: &u32| Arrival { node: NodeId(*node), incarnation: 1, timing };
         let ready = members.iter().copied().map(NodeId).collect();
         let (ring, members) = (RingId { rep: NodeId(1), seq: ring }, members.iter().map(arrival).collect());
         self.apply(&Change::Activate { ring, members, ready, continuous: true, bootstrap: bootstrap.map(Box::new) });
@@ -191,7 +191,7 @@ fn a_timer_fires_once_for_each_time_it_was_set() {
     let set = || Request::timer("t", Duration::from_secs(1), "q", "now");
     table.ask(1, set());
     let old = table.ledger.dues().flatten().next().unwrap().0;
-    table.ask(1, set().again_and_again());
+    table.ask(1, set().periodic());
     table.apply(&Change::Due { due: old });
     assert_eq!(table.ledger.queues.len("q"), 0, "it was set anew");
     let due = table.ledger.dues().flatten().next().unwrap().0;

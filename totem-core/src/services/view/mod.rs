@@ -280,7 +280,7 @@ mod tests {
             ring: RingId::new(NodeId(1), 8),
             members: members.clone(),
             serial: SERIAL,
-            run: 1,
+            incarnation: 1,
             timing: Timing::new(Duration::from_secs(1)),
             limits: Limits::default(),
             voters: members,

@@ -332,7 +332,7 @@ fn a_lost_majority_is_replaced_by_decision() {
     world.request(2, Request::write(Batch::new().put("more", "no")));
     assert_eq!(world.checker.answered[1], refused + 1, "refused at once");
     let now = world.clock(2);
-    world.with(2, |services| services.found(now));
+    world.with(2, |services| services.force_bootstrap(now));
     world.run(ms(1000));
     let services = world.services(2).unwrap();
     assert!(services.is_primary() && services.get(b"kept").is_some());
@@ -404,7 +404,7 @@ fn empty_members_grant_nothing_until_all_are_present_or_somebody_decides() {
             assert_eq!(world.services(careful).unwrap().awaited_for_bootstrap().len(), 1);
             let now = world.clock(0);
             if is_forced {
-                world.with(0, |services| services.found(now))
+                world.with(0, |services| services.force_bootstrap(now))
             } else {
                 world.start(2)
             }
@@ -464,7 +464,7 @@ fn most_of_new_members_go_on_by_decision() {
     let mut world = two_of_three(13);
     world.run(ms(5000));
     let now = world.clock(0);
-    world.with(0, |services| services.found(now));
+    world.with(0, |services| services.force_bootstrap(now));
     world.run(ms(3000));
     put(&mut world, 1, "kept");
     assert!(has(&world, 0, "kept"));

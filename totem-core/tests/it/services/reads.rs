@@ -53,7 +53,7 @@ impl Reads {
         let mut mirror = Services::new(config, Identity::new(NodeId(99), 1), Duration::ZERO).unwrap();
         mirror.register("journal", Journal::default()).unwrap();
         let feed = Feed::new(mirror.bookmark()).unwrap();
-        assert!(services.register_apart("external"));
+        assert!(services.register_external("external"));
         services.watch("", Some(Position::default()));
         let (watched, external) = Default::default();
         self.readers.insert(node, Reader { last: None, watched, external, mirror: (mirror, feed) });

@@ -57,7 +57,7 @@ pub(super) fn accept_loss_of_majority(world: &mut World) {
 
 pub(super) fn force(world: &mut World, i: usize) {
     let now = world.clock(i);
-    world.with(i, |services| services.found(now));
+    world.with(i, |services| services.force_bootstrap(now));
 }
 
 /// Ends a member, and does something to its files.
