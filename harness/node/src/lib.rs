@@ -106,21 +106,21 @@ pub use event::typed::{EventOr, NodeEvent, RefusalReason, RefusedOperation};
 pub use event::{Event, Order, timeline};
 pub use fencing::requests::{FencingOrder, FencingQuestion, FencingReply};
 pub use fencing::{feeder, sbd};
-pub use journal::cib_changes::{CibNews, ConfigurationChange};
+pub use journal::cib_changes::{CibEvent, ConfigurationChange};
 pub use node::Node;
 pub use records::{LARGEST_PART, RECORDS, Wanted};
 pub use remote::FORMAT as REMOTE_FORMAT;
 pub use remote::{
     ConnectionId, Introduction, RemoteEvent, RemoteExecutor, RemoteHostNotice, RemoteHostOutput, RemoteOutput,
 };
-pub use request::acl_view::Sight;
+pub use request::acl_view::AclView;
 pub use request::cleanup::Cleanup;
 #[doc(hidden)]
 pub use request::host_rights::{HostRights, restricted_hosts};
-pub use request::permissions::Asker;
+pub use request::permissions::Caller;
 pub use request::{FenceAction, Reply, Request, agent_writes};
 pub use request_error::{Obstacle, RequestError};
-pub use ring::{Parcel, RingMember, RingOutput, Wish};
+pub use ring::{OutgoingMessage, RingCommand, RingMember, RingOutput};
 #[doc(inline)]
 pub use risks::Fault;
 pub use schedule::Plan;
@@ -130,7 +130,7 @@ pub use services::{Services, Status};
 #[doc(hidden)]
 pub use storage::starting_cib;
 pub use storage::{Persist, Stored};
-pub use wire::decode_cache::Readings;
+pub use wire::decode_cache::DecodeCache;
 pub use wire::records::{RecordPart, RecordQuestion};
 pub use work::{Done, Snapshot, Work};
 

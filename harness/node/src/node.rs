@@ -1,8 +1,8 @@
 //! A ring member and its services, driven as one.
 
 use crate::{
-    Asker, EventOr, NodeConfig, NodeError, Output, Persist, RemoteEvent, Request, RequestError, RingMember, RingOutput,
-    Services, Status, Stored, admin, schedule, storage, upgrade,
+    Caller, EventOr, NodeConfig, NodeError, Output, Persist, RemoteEvent, Request, RequestError, RingMember,
+    RingOutput, Services, Status, Stored, admin, schedule, storage, upgrade,
 };
 use agents::fencer;
 use agents::standard::{Exit, RunId};
@@ -216,14 +216,14 @@ impl Node {
     /// # Errors
     /// It was refused at once, and nothing is changed.
     pub fn request(&mut self, now: Duration, request: Request) -> Result<(), RequestError> {
-        self.request_by(now, Asker::default(), request)
+        self.request_by(now, Caller::default(), request)
     }
 
     /// Like [`Node::request`], with the rights of the caller ([CB-13]).
     ///
     /// # Errors
     /// As for [`Node::request`], and [`RequestError::Denied`].
-    pub fn request_by(&mut self, now: Duration, caller: Asker, request: Request) -> Result<(), RequestError> {
+    pub fn request_by(&mut self, now: Duration, caller: Caller, request: Request) -> Result<(), RequestError> {
         let result = self.services.take_request(now, caller, request);
         self.pump(now);
         result
@@ -393,9 +393,8 @@ impl Node {
 
     /// Iteration count: the number of inputs so far that reached the services. While it is unchanged, so is all visible
     /// state except the ring's timers.
-    #[doc(alias = "iterations")]
-    pub fn turns(&self) -> u64 {
-        self.services.turns()
+    pub fn iterations(&self) -> u64 {
+        self.services.iterations()
     }
 
     /// Whether the local CIB is known to equal that of all members.

@@ -6,7 +6,7 @@
 use harness::sim::scenario::{AgentFault, Event};
 use harness::sim::tools::{Progress, Tool};
 use harness::sim::{Builder, Simulation};
-use harness_node::{Asker, Request, Services, ServicesOutput};
+use harness_node::{Caller, Request, Services, ServicesOutput};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use std::time::Duration;
@@ -229,7 +229,7 @@ struct FenceRemote;
 impl Tool for FenceRemote {
     fn resume(&mut self, node: Option<&mut Services>, now: Duration, _: Duration) -> Progress {
         let request = Request::Fence { number: 0, target: "rem".into(), action: "reboot".into() };
-        node.unwrap().request_by(now, Asker::default(), request).unwrap();
+        node.unwrap().request_by(now, Caller::default(), request).unwrap();
         Progress::Exited(0, String::new())
     }
 

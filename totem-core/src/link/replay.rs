@@ -364,15 +364,17 @@ mod tests {
     #[test]
     fn a_rolled_back_node_learns_of_it() {
         let mut random = ChaCha12Rng::from_seed([1; 32]);
-        let (mut asker, second) = (ReplayFilter::new(9), Duration::from_secs(1));
-        prove(&mut asker, Duration::ZERO, 70, &mut random);
+        let (mut challenger, second) = (ReplayFilter::new(9), Duration::from_secs(1));
+        prove(&mut challenger, Duration::ZERO, 70, &mut random);
         for number in 1..=10 {
-            assert_eq!(asker.admit(second, &packet(70, number), &mut random), Verdict::Fresh);
+            assert_eq!(challenger.admit(second, &packet(70, number), &mut random), Verdict::Fresh);
         }
         let mut machine = ReplayFilter::new(70);
         (1..=4).for_each(|_| _ = machine.number(0, &mut random));
-        let Verdict::Replayed(Some(value)) = asker.admit(second * 3, &packet(70, 4), &mut random) else { panic!() };
-        let challenge_payload = asker.challenge_payload(value, &packet(70, 4));
+        let Verdict::Replayed(Some(value)) = challenger.admit(second * 3, &packet(70, 4), &mut random) else {
+            panic!()
+        };
+        let challenge_payload = challenger.challenge_payload(value, &packet(70, 4));
         assert!(
             machine.is_rolled_back(0, &challenge_payload)
                 && !machine.is_rolled_back(0, &challenge_payload[..CHALLENGE])
@@ -380,12 +382,12 @@ mod tests {
         (5..=10).for_each(|_| _ = machine.number(0, &mut random));
         assert!(!machine.is_rolled_back(0, &challenge_payload), "by now it has sent as much");
 
-        prove(&mut asker, second * 6, 71, &mut random);
-        let Verdict::Replayed(Some(value)) = asker.admit(second * 9, &packet(70, 1 << 40), &mut random) else {
+        prove(&mut challenger, second * 6, 71, &mut random);
+        let Verdict::Replayed(Some(value)) = challenger.admit(second * 9, &packet(70, 1 << 40), &mut random) else {
             panic!()
         };
         assert!(
-            machine.is_rolled_back(0, &asker.challenge_payload(value, &packet(70, 1 << 40))),
+            machine.is_rolled_back(0, &challenger.challenge_payload(value, &packet(70, 1 << 40))),
             "its start was replaced"
         );
     }

@@ -10,7 +10,7 @@ use cib_core::cib::Request as CibRequest;
 use cib_core::xml::{Document, Limits};
 use harness_node::risks::units;
 use harness_node::{
-    Asker, Event, HostRights, REMOTE_FORMAT, Reply as NodeReply, Request as NodeRequest, RequestError, Services,
+    Caller, Event, HostRights, REMOTE_FORMAT, Reply as NodeReply, Request as NodeRequest, RequestError, Services,
 };
 use policy_core::coordinator::attributes::{Request as Change, Update};
 use policy_core::coordinator::controller::State;
@@ -98,7 +98,7 @@ impl Answers {
         node: &mut Services,
         parts: Option<&Parts<'_>>,
         now: Duration,
-        caller: Asker,
+        caller: Caller,
         question: Question,
     ) -> When {
         let is_busy = || parts.is_some_and(|parts| parts.ring.is_busy());
@@ -147,7 +147,9 @@ impl Answers {
                 Ok(None) => When::Later(self.last),
                 Err(error) => refused(error),
             },
-            Question::Record { question, .. } if question.name != units::RECORD && !node.sight(&caller).shows_all() => {
+            Question::Record { question, .. }
+                if question.name != units::RECORD && !node.acl_view(&caller).shows_all() =>
+            {
                 refused("Permission denied: only users who may read the whole configuration can see the history")
             }
             Question::Record { node: of, question } => {
@@ -201,7 +203,7 @@ enum When {
     /// When the node replies with this number.
     Later(u64),
     /// When the ring's loop has handled the question.
-    Ring(Question, Asker),
+    Ring(Question, Caller),
 }
 
 fn without_hidden(rights: &HostRights, mut when: When) -> When {
@@ -220,7 +222,7 @@ fn refused(reason: impl ToString) -> When {
 }
 
 /// Passes a request of format 1 to the node, with the permissions of `caller`. A later reply has the same `number`.
-fn answer(node: &mut Services, now: Duration, number: u64, caller: Asker, request: Request) -> When {
+fn answer(node: &mut Services, now: Duration, number: u64, caller: Caller, request: Request) -> When {
     let ask = match request {
         Request::Status => return status(node, now),
         Request::FencingHistory { target } => {
@@ -324,9 +326,9 @@ pub(super) fn report(node: &Services) -> NodeReport {
     }
 }
 
-fn history(node: &Services, caller: &Asker, target: Option<&str>) -> Vec<FencingRow> {
+fn history(node: &Services, caller: &Caller, target: Option<&str>) -> Vec<FencingRow> {
     let mut records = node.fencing().operations;
-    let view = node.sight(caller);
+    let view = node.acl_view(caller);
     records.retain(|record| view.shows_fencing(&record.target));
     records.retain(|record| target.is_none_or(|target| record.target.eq_ignore_ascii_case(target)));
     records.reverse();
@@ -344,8 +346,8 @@ fn history(node: &Services, caller: &Asker, target: Option<&str>) -> Vec<Fencing
     records.into_iter().map(row).collect()
 }
 
-fn attributes(node: &Services, caller: &Asker, name: Option<&str>, of: Option<&str>) -> Vec<AttributeRow> {
-    let view = node.sight(caller);
+fn attributes(node: &Services, caller: &Caller, name: Option<&str>, of: Option<&str>) -> Vec<AttributeRow> {
+    let view = node.acl_view(caller);
     let mut rows = Vec::new();
     for (own, attribute) in node.attributes().iter().filter(|(own, _)| name.is_none_or(|name| name == own.as_str())) {
         for value in attribute.values.values().filter(|v| of.is_none_or(|of| of.eq_ignore_ascii_case(&v.node))) {

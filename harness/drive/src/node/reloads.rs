@@ -6,7 +6,7 @@ use super::{Driver, ToolRequest};
 use crate::control::{Answer, Question, Reply, Request};
 use crate::keys;
 use crate::ring::RingError;
-use harness_node::Asker;
+use harness_node::Caller;
 use harness_node::admin::reload_warning;
 use harness_node::timeline::Kind;
 use std::collections::VecDeque;
@@ -193,7 +193,7 @@ impl Driver<'_> {
         let (reply, _) = oneshot::channel();
         self.answer(ToolRequest {
             question: Question::Request(Request::Reload),
-            caller: Asker::default(),
+            caller: Caller::default(),
             host: None,
             reply,
         });

@@ -3,7 +3,7 @@
 use super::ToolRequest;
 use super::answers::Answers;
 use crate::control::{Reply, line};
-use harness_node::{Asker, Output, Services, ServicesOutput};
+use harness_node::{Caller, Output, Services, ServicesOutput};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
@@ -23,7 +23,7 @@ impl Responder {
     pub fn handle_line(&mut self, node: &mut Services, now: Duration, line: &[u8]) {
         let (reply, replied) = oneshot::channel();
         self.reply = Some(replied);
-        let caller = Asker { user: Some("root".to_owned()), groups: Vec::new() };
+        let caller = Caller { user: Some("root".to_owned()), groups: Vec::new() };
         match line::question(line) {
             Ok(question) => {
                 drop(self.answers.ask(node, None, now, ToolRequest { question, caller, host: None, reply }))

@@ -24,7 +24,7 @@ use crate::{keys, priority};
 use bytes::Bytes;
 use harness_node::admin::{self, ROLLBACK_TIMEOUT, RingStatus};
 use harness_node::timeline::Kind;
-use harness_node::{Event, NodeEvent, RingMember, RingOutput, Wish};
+use harness_node::{Event, NodeEvent, RingCommand, RingMember, RingOutput};
 use std::collections::VecDeque;
 use std::io;
 use std::ops::ControlFlow;
@@ -48,7 +48,7 @@ const MAX_UNSENT: usize = 4096;
 
 /// A command to the ring's loop.
 pub(super) enum Command {
-    Ring(Wish),
+    Ring(RingCommand),
     /// A tool's question about the ring. The loop answers the tool itself.
     Ask(ToolRequest),
     /// A ring sequence is on disk.
@@ -416,7 +416,7 @@ impl RingLoop {
             match self.commands.take() {
                 Err(TryRecvError::Empty) => return ControlFlow::Continue(()),
                 Err(TryRecvError::Disconnected) | Ok(Command::End) => return ControlFlow::Break(()),
-                Ok(Command::Ring(command)) => self.member.handle_wish(now, command),
+                Ok(Command::Ring(command)) => self.member.handle_command(now, command),
                 Ok(Command::Stored(sequence)) => self.member.handle_stored(sequence),
                 Ok(Command::Ask(ToolRequest { question, reply, .. })) => {
                     let said = self.answer(now, question);

@@ -4,7 +4,7 @@
 use crate::control::line::{self, Lines};
 use crate::control::{self, Answer, Event, Question, Reply, Request};
 use crate::users::{self, Permissions, RingUsers};
-use harness_node::Asker;
+use harness_node::Caller;
 use std::io;
 use std::os::unix::net::UnixListener as StdListener;
 use std::path::PathBuf;
@@ -88,7 +88,7 @@ impl Drop for Listener {
 pub(crate) struct ToolRequest {
     pub(crate) question: Question,
     /// The user who asks.
-    pub(crate) caller: Asker,
+    pub(crate) caller: Caller,
     /// The remote host over whose connection the question has come.
     pub(crate) host: Option<String>,
     pub(crate) reply: oneshot::Sender<Reply>,

@@ -1,7 +1,7 @@
 //! Finds out from the kernel which user is at the other end of a control socket, and what that user may ask for.
 
 use cib_core::acl::UNKNOWN_GROUPS;
-use harness_node::Asker;
+use harness_node::Caller;
 use nix::unistd::{Gid, Group, Uid, User, getgrouplist};
 use std::collections::BTreeSet;
 use std::ffi::CString;
@@ -74,7 +74,7 @@ impl RingUsers {
 #[derive(Debug)]
 pub(crate) struct Permissions {
     /// The user, for the access rules of the cluster.
-    pub(crate) caller: Asker,
+    pub(crate) caller: Caller,
     /// May use everything of the ring.
     pub(crate) ring: bool,
     /// May use the cluster, as far as its access rules allow.
@@ -87,7 +87,7 @@ pub(crate) async fn permissions(tool: &UnixStream, ring: &RingUsers) -> io::Resu
     if is_owner(tool) {
         // The name of root needs no look-up.
         let user = tool.peer_cred().is_ok_and(|peer| peer.uid() == 0).then(|| "root".to_owned());
-        return Ok(Permissions { caller: Asker { user, groups: Vec::new() }, ring: true, cluster: true });
+        return Ok(Permissions { caller: Caller { user, groups: Vec::new() }, ring: true, cluster: true });
     }
     let peer = tool.peer_cred()?;
     let (uid, gid) = (Uid::from_raw(peer.uid()), Gid::from_raw(peer.gid()));
@@ -101,9 +101,9 @@ fn known(uid: Uid, gid: Gid, ring: &RingUsers) -> Permissions {
     // Without `uidgid` sections, the permissions of the socket have already decided.
     let is_member = || Group::from_name(GROUP).ok().flatten().is_some_and(|group| all.contains(&group.gid));
     let caller = match &user {
-        Some(user) => Asker { user: Some(user.name.clone()), groups: groups_that_list(user) },
+        Some(user) => Caller { user: Some(user.name.clone()), groups: groups_that_list(user) },
         // A user without a name is called by its number.
-        None => Asker { user: Some(uid.to_string()), groups: unknown_groups() },
+        None => Caller { user: Some(uid.to_string()), groups: unknown_groups() },
     };
     let named = ring.users.contains(&uid.as_raw()) || all.iter().any(|gid| ring.groups.contains(&gid.as_raw()));
     Permissions { ring: named || caller.is_privileged(), cluster: !ring.open || is_member(), caller }
@@ -145,7 +145,7 @@ mod tests {
         assert_eq!(root.caller.user.as_deref(), Some("root"));
         assert!(root.ring && root.caller.is_privileged());
         let stranger = permissions(3_999_999_999);
-        assert_eq!(stranger.caller, Asker { user: Some("3999999999".to_owned()), groups: unknown_groups() });
+        assert_eq!(stranger.caller, Caller { user: Some("3999999999".to_owned()), groups: unknown_groups() });
         assert!(!stranger.ring && !stranger.cluster);
         let named = permissions(3_999_999_998);
         assert!(named.ring && !named.cluster, "uidgid opens the ring alone");

@@ -6,7 +6,7 @@ use super::{NodeHandle, ToNode, ended, next_refresh};
 use crate::control::Question;
 use crate::ipc::{Owner, Rings, SHARED_MEMORY};
 use crate::supervisor::is_sbd;
-use harness_node::Asker;
+use harness_node::Caller;
 use std::io::{self, ErrorKind};
 use std::os::unix::net::UnixStream as StdStream;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 pub(super) struct Client {
     pub(super) service: Service,
     pub(super) peer: UCred,
-    pub(super) caller: Asker,
+    pub(super) caller: Caller,
     pub(super) node: NodeHandle,
 }
 

@@ -4,7 +4,7 @@ use super::ToNode;
 use super::codec::View;
 use crate::control::{self, Question, Reply};
 use crate::node::ToolRequest;
-use harness_node::Asker;
+use harness_node::Caller;
 use std::io;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
@@ -34,7 +34,7 @@ impl NodeHandle {
     pub(crate) async fn ask(
         &self,
         question: &Question,
-        caller: &Asker,
+        caller: &Caller,
         gone: impl Future<Output = ()>,
     ) -> io::Result<Reply> {
         let mut gone = std::pin::pin!(gone);

@@ -9,7 +9,7 @@ use crate::control::{self, Question, Reply, line};
 use crate::node::ToolRequest;
 use crate::pacemaker::NodeHandle;
 use bytes::Bytes;
-use harness_node::{Asker, RemoteEvent, RemoteOutput};
+use harness_node::{Caller, RemoteEvent, RemoteOutput};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
@@ -236,7 +236,7 @@ async fn receive_all(
 
 /// Answers a tool on a remote host, as if it ran on a node of that name, but with the rights of that host. Requests
 /// and answers of format 1 are sent without the frame of their line.
-async fn answer(remote: &str, caller: Asker, text: &str, requests: &mpsc::Sender<ToolRequest>) -> String {
+async fn answer(remote: &str, caller: Caller, text: &str, requests: &mpsc::Sender<ToolRequest>) -> String {
     let question = match serde_json::from_str(text) {
         Ok(Request::Leave) => return refused("a remote host cannot request to leave the cluster"),
         Ok(request) => Question::cluster(request),

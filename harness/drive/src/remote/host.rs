@@ -12,7 +12,7 @@ use agents::process::{Places, Runner};
 use agents::standard::{Exit, RunId};
 use agents::transcript::Transcript;
 use harness_node::timeline::{Kind, Line};
-use harness_node::{Asker, ConnectionId, RemoteExecutor, RemoteHostOutput, transcript_message};
+use harness_node::{Caller, ConnectionId, RemoteExecutor, RemoteHostOutput, transcript_message};
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::io;
@@ -223,7 +223,7 @@ impl Host {
             delay_ms: None,
             permanent: false,
         };
-        self.forward(Question::cluster(request), Asker::default(), None);
+        self.forward(Question::cluster(request), Caller::default(), None);
     }
 
     fn heard(&mut self, connection: ConnectionId, heard: ConnectionEvent) {
@@ -266,7 +266,7 @@ impl Host {
         let _ = ask.reply.send(reply);
     }
 
-    fn forward(&mut self, question: Question, caller: Asker, tool: Option<oneshot::Sender<Reply>>) {
+    fn forward(&mut self, question: Question, caller: Caller, tool: Option<oneshot::Sender<Reply>>) {
         let number = self.next;
         self.next += 1;
         let text = match question {

@@ -18,7 +18,7 @@ pub use channel::{Key, KeyError};
 pub(crate) use connections::Connections;
 pub use host::{HostAdapters, listen, serve};
 
-use harness_node::Asker;
+use harness_node::Caller;
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
@@ -39,7 +39,7 @@ enum Frame {
     /// A message between node and executor.
     Message(Vec<u8>),
     /// A question of a tool on the host: its number, the user who asks, and the line of the tool.
-    Ask(u64, Asker, String),
+    Ask(u64, Caller, String),
     /// The answer to the question with this number.
     Answer(u64, String),
 }

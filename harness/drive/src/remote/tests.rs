@@ -107,7 +107,7 @@ fn another_key_is_told_apart_from_silence() {
 /// Release 0.6.0 writes frames in this way, so they must never change.
 #[test]
 fn frames_are_as_they_were_released() {
-    let caller = Asker { user: Some("root".to_owned()), groups: vec!["g".to_owned()] };
+    let caller = Caller { user: Some("root".to_owned()), groups: vec!["g".to_owned()] };
     for (frame, bytes) in [
         (Frame::Message(vec![1, 2]), &b"\0\x02\x01\x02"[..]),
         (Frame::Ask(300, caller, "\"leave\"".to_owned()), b"\x01\xac\x02\x01\x04root\x01\x01g\x07\"leave\""),

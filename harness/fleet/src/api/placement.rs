@@ -5,7 +5,7 @@ use crate::runtime::coop::cooperative;
 use crate::{Config, ConfigError, JoinError};
 use agents::native::{Agent, Registry};
 use harness_drive::node::{DriveError, Embedded, NodeHandle};
-use harness_node::{Asker, NodeConfig, Request, empty_cib};
+use harness_node::{Caller, NodeConfig, Request, empty_cib};
 use std::fmt::Write as _;
 use std::io;
 use std::time::Duration;
@@ -117,7 +117,7 @@ async fn configure(node: NodeHandle, text: String) {
         let text = text.clone();
         let done = node.with(move |services, now| {
             let ready = services.status().quorate && services.cib_is_synchronized();
-            ready && services.request_by(now, Asker::default(), Request::Configure(text)).is_ok()
+            ready && services.request_by(now, Caller::default(), Request::Configure(text)).is_ok()
         });
         match done.await {
             Some(false) => tokio::time::sleep(RETRY_INTERVAL).await,

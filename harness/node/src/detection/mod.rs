@@ -1,6 +1,6 @@
 //! Selects the failure detection signals on which the ring acts before its timers expire.
 
-use crate::Wish;
+use crate::RingCommand;
 use crate::context::Context;
 use crate::inventory::Inventory;
 use cib_core::rules::is_true;
@@ -25,7 +25,7 @@ impl Detection {
     /// counts as soon as it takes the links down, or earlier if answers are long overdue. The exceptions are an
     /// explicit `token` or ping setting, and watchdog fencing, whose waiting time relies on the ring's timers. Without
     /// fencing, only closed ports count: a supervisor keeps them open while resources are active.
-    pub(crate) fn update_detectors(&mut self, cx: &Context<'_>, watchdogs: bool) -> Option<Wish> {
+    pub(crate) fn update_detectors(&mut self, cx: &Context<'_>, watchdogs: bool) -> Option<RingCommand> {
         let fencing = cx.is_fencing_enabled();
         let supervised = cx.releases.newest_common(cx.group()) >= SUPERVISED;
         let mut detectors = FailureDetectors::default();
@@ -37,12 +37,13 @@ impl Detection {
         detectors.ignore_paths = cx.config.emulates_pacemaker() || cx.controller.options().ignores_quorum;
         detectors.priority = self.detectors.priority;
         debug_assert!(!watchdogs || !(detectors.closed_ports || detectors.silence || detectors.no_answer));
-        (std::mem::replace(&mut self.detectors, detectors) != detectors).then_some(Wish::SetFailureDetectors(detectors))
+        (std::mem::replace(&mut self.detectors, detectors) != detectors)
+            .then_some(RingCommand::SetFailureDetectors(detectors))
     }
 
     /// Tells the ring what is lost if this node is excluded: promoted services count most, then active ones, then being
     /// out of standby ([PC-3]). Returns the command if that has changed.
-    pub(crate) fn update_priority(&mut self, cx: &Context<'_>, inventory: &Inventory) -> Option<Wish> {
+    pub(crate) fn update_priority(&mut self, cx: &Context<'_>, inventory: &Inventory) -> Option<RingCommand> {
         let entries = inventory.entries();
         let count = |role| entries.values().filter(|entry| entry.role >= role).take(1023).count() as u32;
         let mut priority = count(Role::Promoted) << 21 | count(Role::Started) << 7 | u32::from(!is_in_standby(cx));
@@ -50,7 +51,8 @@ impl Detection {
         if cx.is_in_pacemaker_group() {
             priority = 0;
         }
-        (std::mem::replace(&mut self.detectors.priority, priority) != priority).then_some(Wish::Prioritise(priority))
+        (std::mem::replace(&mut self.detectors.priority, priority) != priority)
+            .then_some(RingCommand::Prioritise(priority))
     }
 }
 
@@ -69,8 +71,10 @@ mod tests {
     #[test]
     fn with_watchdogs_only_the_timers_of_the_ring_count() {
         let (node, mut detection) = (Fixture::new(3, ""), Detection::default());
-        std::assert_matches!(detection.update_detectors(&node.at(0), false), Some(Wish::SetFailureDetectors(it)) if it.closed_ports);
+        let command = detection.update_detectors(&node.at(0), false);
+        std::assert_matches!(command, Some(RingCommand::SetFailureDetectors(it)) if it.closed_ports);
         assert!(detection.update_detectors(&node.at(1), false).is_none());
-        std::assert_matches!(detection.update_detectors(&node.at(2), true), Some(Wish::SetFailureDetectors(it)) if !it.closed_ports);
+        let command = detection.update_detectors(&node.at(2), true);
+        std::assert_matches!(command, Some(RingCommand::SetFailureDetectors(it)) if !it.closed_ports);
     }
 }

@@ -6,7 +6,7 @@
 
 use super::members::{MemberChange, Members};
 use crate::request::Writer;
-use crate::{Asker, Node, Obstacle, Request, RequestError};
+use crate::{Caller, Node, Obstacle, Request, RequestError};
 use cib_core::cib::Code;
 use cib_core::replica;
 use policy_core::Cluster;
@@ -214,7 +214,7 @@ impl Requests {
                 let repeatable = is_computed.then(|| Task::Request(request.clone()));
                 let mut fencing = None;
                 let writes = write(now, node, Purpose::Request(id), |node| {
-                    node.services.with_session(now, &Asker::default(), |session| {
+                    node.services.with_session(now, &Caller::default(), |session| {
                         session.accept(request)?;
                         fencing = session.renumber_fencing(id.0);
                         Ok(())
@@ -231,7 +231,7 @@ impl Requests {
                 let writes = write(now, node, Purpose::Request(id), |node| match reconfigure(now, node, &mut change) {
                     Err(error @ RequestError::Cluster(_)) => {
                         refusal = Some(error);
-                        _ = node.services.with_session(now, &Asker::default(), |session| {
+                        _ = node.services.with_session(now, &Caller::default(), |session| {
                             session.confirm_unchanged();
                             Ok(())
                         });
@@ -365,5 +365,5 @@ fn reconfigure(now: Duration, node: &mut Node, change: impl FnOnce(Cluster) -> C
     let has_joined = node.services.is_quorate() && super::members::is_configured(node, &node.services.config().name);
     let changed = Cluster::reconfigured(node.cib(), node.services.config().epoch + now, change)
         .map_err(|error| if has_joined { RequestError::Cluster(error) } else { RequestError::NoQuorum })?;
-    node.services.with_session(now, &Asker::default(), |session| session.change_configuration(&changed))
+    node.services.with_session(now, &Caller::default(), |session| session.change_configuration(&changed))
 }

@@ -65,7 +65,7 @@ impl Survivors {
 
     /// Looks for new fencings of this node, and stores what has changed.
     pub(super) fn review(&mut self, services: &mut Services) {
-        let is_new_iteration = std::mem::replace(&mut self.reviewed, services.turns()) != services.turns();
+        let is_new_iteration = std::mem::replace(&mut self.reviewed, services.iterations()) != services.iterations();
         let has_learnt = is_new_iteration && self.follow_fencings(services);
         if services.take_inventory_changes() || has_learnt {
             self.store(services);

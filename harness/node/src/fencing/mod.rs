@@ -87,16 +87,16 @@ impl Fencing {
 mod tests {
     use super::*;
     use crate::context::Fixture;
-    use crate::{Asker, FencingQuestion, RequestError};
+    use crate::{Caller, FencingQuestion, RequestError};
 
     #[test]
     fn an_administrator_sees_the_configured_devices_and_a_stranger_cannot_add_one() {
         let (node, mut fencing) = (Fixture::new(2, "primitive power stonith:fence_x"), Fencing::default());
         let mut fencer = node.fencer.clone();
         let mut ask = |caller, question| fencing.ask(&node.at(0), &mut fencer, (1, &caller), false, question);
-        let devices = ask(Asker::default(), FencingQuestion::Devices);
+        let devices = ask(Caller::default(), FencingQuestion::Devices);
         assert_eq!(devices, Ok(Some(FencingReply::Devices(vec!["power".into()]))));
-        let stranger = Asker { user: Some("nobody".into()), groups: Vec::new() };
+        let stranger = Caller { user: Some("nobody".into()), groups: Vec::new() };
         let register = FencingQuestion::Register { device: "d".into(), agent: "a".into(), parameters: [].into() };
         assert_eq!(ask(stranger, register), Err(RequestError::Denied));
     }

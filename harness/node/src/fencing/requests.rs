@@ -4,7 +4,7 @@ use crate::cib::fencing::check_parameter;
 use crate::context::Context;
 use crate::fencing::Fencing;
 use crate::request::Permissions;
-use crate::{Asker, FenceAction, RequestError};
+use crate::{Caller, FenceAction, RequestError};
 use agents::fencer::{self, FenceResult, Fencer, Found, Level, LevelTarget, Source};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -130,7 +130,7 @@ impl Fencing {
         &mut self,
         cx: &Context<'_>,
         fencer: &mut Fencer,
-        (number, caller): (u64, &Asker),
+        (number, caller): (u64, &Caller),
         allow_self: bool,
         question: FencingQuestion,
     ) -> Result<Option<FencingReply>, RequestError> {

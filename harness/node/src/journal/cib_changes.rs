@@ -16,8 +16,7 @@ const MAX_OBJECTS: usize = 20;
 /// An event derived from a CIB change.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
-#[doc(alias = "CibEvent")]
-pub enum CibNews {
+pub enum CibEvent {
     /// The configuration has changed.
     Configuration(ConfigurationChange),
     /// An operation on another node has ended. Only the coordinator reports these, as that node would log them.
@@ -43,10 +42,10 @@ pub struct ConfigurationChange {
 
 /// The events that wait for the driver.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct News(VecDeque<CibNews>);
+pub(crate) struct News(VecDeque<CibEvent>);
 
 impl News {
-    pub(crate) fn poll(&mut self) -> Option<CibNews> {
+    pub(crate) fn poll(&mut self) -> Option<CibEvent> {
         self.0.pop_front()
     }
 
@@ -62,7 +61,7 @@ impl News {
             let doc = cx.replica.cib().document();
             let root = |name: &str| doc.attr(doc.root(), name).filter(|text| !text.is_empty()).map(str::to_owned);
             let edits = changed.patch.as_ref().map(|patch| edits(patch, doc)).unwrap_or_default();
-            self.0.push_back(CibNews::Configuration(ConfigurationChange {
+            self.0.push_back(CibEvent::Configuration(ConfigurationChange {
                 version: changed.version.to_string(),
                 client: root("update-client"),
                 user: root("update-user"),
@@ -73,7 +72,7 @@ impl News {
         }
         if let Some(patch) = changed.patch.as_ref().filter(|_| trusted && cx.is_dc()) {
             let logged_locally = |node: &str| node == cx.config.name || is_connected(node);
-            self.0.extend(operations(patch, logged_locally).into_iter().map(CibNews::Operation));
+            self.0.extend(operations(patch, logged_locally).into_iter().map(CibEvent::Operation));
         }
     }
 }

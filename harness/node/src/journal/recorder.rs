@@ -3,7 +3,7 @@
 use super::incident::Summarizer;
 use super::sentence::utc;
 use super::{Change, Entry, Kind, Outcome, Severity, Step, Topic, Transition};
-use crate::{CibNews, ConfigurationChange, Event, InputPlace, NodeEvent, RefusedOperation, timeline};
+use crate::{CibEvent, ConfigurationChange, Event, InputPlace, NodeEvent, RefusedOperation, timeline};
 use agents::executor::ToleratedTimeout;
 use agents::transcript::{self, Program, Transcript};
 use policy_core::coordinator::controller::{Event as ControllerEvent, State};
@@ -283,10 +283,10 @@ impl Recorder {
     }
 
     /// Records an event derived from a CIB change.
-    pub fn news(&mut self, moment: Moment, news: &CibNews) -> Option<Entry> {
+    pub fn news(&mut self, moment: Moment, news: &CibEvent) -> Option<Entry> {
         match news {
-            CibNews::Configuration(change) => Some(self.change(moment, change)),
-            CibNews::Operation(event) => self.typed_event(moment, &event.clone().into()),
+            CibEvent::Configuration(change) => Some(self.change(moment, change)),
+            CibEvent::Operation(event) => self.typed_event(moment, &event.clone().into()),
         }
     }
 

@@ -5,7 +5,7 @@
 
 use crate::context::Context;
 use crate::wire::{Envelope, Message, Orders, Stamp};
-use crate::{NodeConfig, Parcel, Wish};
+use crate::{NodeConfig, OutgoingMessage, RingCommand};
 use bytes::Bytes;
 use policy_core::coordinator::controller::{self, NodeId, Receiver};
 use std::collections::{BTreeMap, VecDeque};
@@ -17,7 +17,7 @@ pub(crate) struct Outgoing {
     sent: u32,
     /// Batched operation requests, by target node.
     orders: BTreeMap<NodeId, Vec<controller::Message>>,
-    commands: VecDeque<Wish>,
+    commands: VecDeque<RingCommand>,
     /// Whether they are [held](crate::Node::held) back, because only the ring runs.
     is_held: bool,
 }
@@ -25,12 +25,12 @@ pub(crate) struct Outgoing {
 impl Outgoing {
     pub(crate) fn new(config: &NodeConfig) -> Self {
         Outgoing {
-            commands: (!config.emulates_pacemaker()).then_some(Wish::Join).into_iter().collect(),
+            commands: (!config.emulates_pacemaker()).then_some(RingCommand::Join).into_iter().collect(),
             ..Self::default()
         }
     }
 
-    pub(crate) fn push(&mut self, command: Wish) {
+    pub(crate) fn push(&mut self, command: RingCommand) {
         self.commands.push_back(command);
     }
 
@@ -46,7 +46,7 @@ impl Outgoing {
         let stamp = Stamp { incarnation: cx.config.life, count: self.sent, safe };
         self.sent += 1;
         let encode = if cx.sends_bulk() { Message::encode_packed } else { Message::encode };
-        self.push(Wish::Send(Parcel::new(stamp, Bytes::from(encode(message, stamp, format)))));
+        self.push(RingCommand::Send(OutgoingMessage::new(stamp, Bytes::from(encode(message, stamp, format)))));
     }
 
     /// Keeps an operation request of the controller for a batch, if the group reads those. Returns any other message.
@@ -70,12 +70,12 @@ impl Outgoing {
         }
     }
 
-    pub(crate) fn poll(&mut self) -> Option<Wish> {
+    pub(crate) fn poll(&mut self) -> Option<RingCommand> {
         if self.is_held {
             return None;
         }
         let command = self.commands.pop_front();
-        self.is_held = matches!(command, Some(Wish::LeaveGroups));
+        self.is_held = matches!(command, Some(RingCommand::LeaveGroups));
         command
     }
 
@@ -96,7 +96,7 @@ impl Outgoing {
         if std::mem::take(&mut self.is_held) {
             self.commands.clear();
         }
-        self.push(Wish::Leave);
+        self.push(RingCommand::Leave);
     }
 }
 
@@ -113,6 +113,6 @@ mod tests {
         outgoing.send(&node.at(0), &Message::First(Envelope::Cib(Vec::new())));
         assert!(outgoing.poll().is_none());
         outgoing.leave();
-        std::assert_matches!([outgoing.poll(), outgoing.poll()], [Some(Wish::Leave), None]);
+        std::assert_matches!([outgoing.poll(), outgoing.poll()], [Some(RingCommand::Leave), None]);
     }
 }

@@ -17,7 +17,7 @@ use crate::outbox::Outbox;
 use crate::pacemaker::codec::{Asked, Client, Codec, Group, Heard, Scene, Tool};
 use crate::request::Permissions;
 use crate::wire::{Envelope, Unread};
-use crate::{Asker, Event, Parcel, Wish};
+use crate::{Caller, Event, OutgoingMessage, RingCommand};
 use agents::fencer::Fencer;
 use bytes::Bytes;
 use cib_core::cib::peer::Release;
@@ -42,7 +42,7 @@ pub(crate) struct Peers {
 
 #[derive(Clone, Debug)]
 pub(crate) enum Output {
-    Ring(Wish),
+    Ring(RingCommand),
     /// End the node with this code.
     Exit(u8),
     /// Replace the cores with new ones that have seen no group, and call [`Peers::join_groups`].
@@ -183,7 +183,7 @@ impl Peers {
     }
 
     fn send_to(&mut self, group: Group, payload: Bytes) {
-        self.outbox.push(Output::Ring(Wish::Send(Parcel::for_peers(group, payload))));
+        self.outbox.push(Output::Ring(RingCommand::Send(OutgoingMessage::for_peers(group, payload))));
     }
 
     /// Sends a message of one of the components.
@@ -280,7 +280,7 @@ impl Peers {
     /// Executes the request of a tool on another node. Its answer follows the changes that it has caused.
     fn serve_tool(&mut self, cx: &Context<'_>, from: NodeId, tool: Tool) {
         let me = cx.config.id;
-        let caller = Asker { user: tool.user.clone(), groups: vec![cib_core::acl::UNKNOWN_GROUPS.to_owned()] };
+        let caller = Caller { user: tool.user.clone(), groups: vec![cib_core::acl::UNKNOWN_GROUPS.to_owned()] };
         let (order, allowed) = match tool.asked.clone() {
             Asked::State { of_dc } if of_dc && !cx.is_dc() => (None, false),
             Asked::State { .. } => (None, true),

@@ -11,7 +11,7 @@
 //! | that the upgrade was confirmed | switches to its own protocol permanently, at the same message as all others |
 
 use super::{Joined, Output, Peers};
-use crate::Wish;
+use crate::RingCommand;
 use crate::context::Context;
 use crate::membership::Regrouping;
 use crate::pacemaker::codec::Codec;
@@ -60,7 +60,7 @@ impl Peers {
             unsupported: Vec::new(),
         }));
         self.outbox.push(Output::Imitate(release, feature_set));
-        self.outbox.push(Output::Ring(Wish::JoinPacemaker));
+        self.outbox.push(Output::Ring(RingCommand::JoinPacemaker));
         self.outbox.warn("This cluster speaks Pacemaker's protocol, and so does this node".to_owned());
     }
 
@@ -195,7 +195,7 @@ impl Peers {
     /// The copies are equal. If Pacemaker's protocol was given up before that, its groups are left.
     pub(crate) fn forget_pacemaker(&mut self, cx: &Context<'_>) {
         if !cx.is_beside_pacemaker() && self.joined.take().is_some() {
-            self.outbox.push(Output::Ring(Wish::LeavePacemaker));
+            self.outbox.push(Output::Ring(RingCommand::LeavePacemaker));
         }
     }
 }

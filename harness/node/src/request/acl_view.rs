@@ -1,6 +1,6 @@
 //! ACL views of a node's state, and filters that keep requests from revealing more ([CB-13]).
 
-use crate::Asker;
+use crate::Caller;
 use cib_core::acl::Acl;
 use cib_core::cib::{CallOptions, Code, Operation, Request as CibRequest};
 use cib_core::xml::{Document, Found, XmlNode};
@@ -8,8 +8,7 @@ use std::collections::BTreeSet;
 
 /// An ACL view: what a user may see. The ACLs of the configuration also apply to state outside the CIB.
 #[derive(Debug)]
-#[doc(alias = "AclView")]
-pub struct Sight<'a> {
+pub struct AclView<'a> {
     doc: &'a Document,
     seen: Seen,
 }
@@ -22,13 +21,13 @@ enum Seen {
     Nothing,
 }
 
-impl<'a> Sight<'a> {
-    pub(crate) fn of(doc: &'a Document, caller: &Asker) -> Sight<'a> {
+impl<'a> AclView<'a> {
+    pub(crate) fn of(doc: &'a Document, caller: &Caller) -> AclView<'a> {
         let seen = match Acl::for_user(doc, caller.user.as_deref(), &caller.groups) {
             None => Seen::All,
             Some(acl) => acl.filter(doc).map_or(Seen::Nothing, |seen| Seen::Some(Box::new(seen))),
         };
-        Sight { doc, seen }
+        AclView { doc, seen }
     }
 
     /// Whether nothing is hidden.
@@ -162,15 +161,15 @@ mod tests {
         <nvpair id="s2" name="load"
             value="5"/></instance_attributes></transient_attributes></node_state></status></cib>"#;
 
-    fn caller(user: &str) -> Asker {
-        Asker { user: Some(user.to_owned()), groups: Vec::new() }
+    fn caller(user: &str) -> Caller {
+        Caller { user: Some(user.to_owned()), groups: Vec::new() }
     }
 
     #[test]
     fn the_rules_decide_about_attributes_and_fencing_too() {
         let doc = Document::parse(CIB).unwrap();
         let shown = |user| {
-            let view = Sight::of(&doc, &caller(user));
+            let view = AclView::of(&doc, &caller(user));
             let attributes = ["password", "load", "other"].map(|name| view.shows_attribute(name, "N1"));
             (attributes, view.shows_fencing("n1"), view.shows_fencing("gone"))
         };
@@ -182,7 +181,7 @@ mod tests {
     #[test]
     fn no_answer_depends_on_hidden_text() {
         let doc = Document::parse(CIB).unwrap();
-        let view = Sight::of(&doc, &caller("reader"));
+        let view = AclView::of(&doc, &caller("reader"));
         let asked = |operation, xpath: &str| {
             let request = view.restrict(CibRequest::new(operation).xpath(xpath)).unwrap();
             request.section.unwrap()

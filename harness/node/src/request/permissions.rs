@@ -1,7 +1,7 @@
 //! What each user may ask of a node ([CT-6.7], [CT-6.8], [CB-13]).
 
 use crate::context::Context;
-use crate::{NodeEvent, RequestError, Sight};
+use crate::{AclView, NodeEvent, RequestError};
 use cib_core::acl::{Acl, is_privileged};
 use cib_core::cib::{CallOptions, Code, Holder, Request as CibRequest};
 use cib_core::xml::XmlNode;
@@ -12,15 +12,14 @@ use serde::{Deserialize, Serialize};
 
 /// The caller (principal) of a request. The default is the program that embeds the node, which has all rights.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(alias = "Caller")]
-pub struct Asker {
+pub struct Caller {
     /// Name of the user; `None`: the program that embeds the node.
     pub user: Option<String>,
     /// The groups that the user is a member of.
     pub groups: Vec<String>,
 }
 
-impl Asker {
+impl Caller {
     /// Whether this user may do everything, whatever the configuration says.
     pub fn is_privileged(&self) -> bool {
         self.user.as_deref().is_none_or(is_privileged)
@@ -31,11 +30,11 @@ impl Asker {
 #[derive(Clone, Copy)]
 pub(crate) struct Permissions<'a> {
     cx: Context<'a>,
-    caller: &'a Asker,
+    caller: &'a Caller,
 }
 
 impl<'a> Permissions<'a> {
-    pub(crate) fn new(cx: Context<'a>, caller: &'a Asker) -> Self {
+    pub(crate) fn new(cx: Context<'a>, caller: &'a Caller) -> Self {
         Permissions { cx, caller }
     }
 
@@ -43,8 +42,8 @@ impl<'a> Permissions<'a> {
         self.caller.is_privileged()
     }
 
-    pub(crate) fn sight(&self) -> Sight<'a> {
-        Sight::of(self.cx.cib(), self.caller)
+    pub(crate) fn acl_view(&self) -> AclView<'a> {
+        AclView::of(self.cx.cib(), self.caller)
     }
 
     /// The event that names the caller as the cause of a fencing.

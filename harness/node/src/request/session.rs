@@ -6,7 +6,7 @@ use crate::cib::{configured_members, node_attribute};
 use crate::context::Context;
 use crate::ownership::Ownership;
 use crate::request::{OWN_CLIENT, Permissions, Requests, Writer};
-use crate::{Asker, Cleanup, Event, NodeEvent, Obstacle, Reply, RequestError};
+use crate::{Caller, Cleanup, Event, NodeEvent, Obstacle, Reply, RequestError};
 use agents::fencer;
 use cib_core::cib::{Operation, Request as CibRequest, pairs, settings};
 use cib_core::crmsh::{CommandContext, Line, command};
@@ -50,7 +50,7 @@ pub(crate) struct Session<'a> {
 impl<'a> Session<'a> {
     pub(crate) fn new(
         cx: Context<'a>,
-        caller: &'a Asker,
+        caller: &'a Caller,
         requests: &Requests,
         ownership: &'a Ownership,
         unseen: &'a [NodeId],
@@ -372,7 +372,7 @@ impl<'a> Session<'a> {
         let request =
             self.permissions.with_rights(request).from(&self.cx.config.name, client.as_deref().unwrap_or("tool"));
         let checked = |request| self.cx.replica.cib().refusal(&request).map_or(Ok(request), Err);
-        let request = match self.permissions.sight().restrict(request).and_then(checked) {
+        let request = match self.permissions.acl_view().restrict(request).and_then(checked) {
             Ok(request) => request,
             Err(code) => {
                 let reply = Reply::Cib { result: Err(code), output: None };
@@ -421,7 +421,7 @@ mod tests {
 
     #[test]
     fn a_fencing_is_logged_with_its_caller_and_an_unknown_node_is_refused() {
-        let (node, caller, ownership) = (Fixture::new(2, ""), Asker::default(), Ownership::new(1, 1));
+        let (node, caller, ownership) = (Fixture::new(2, ""), Caller::default(), Ownership::new(1, 1));
         let mut session = Session::new(node.at(0), &caller, &Requests::default(), &ownership, &[], false);
         assert_eq!(session.accept(Request::Crm("node fence N2".into())), Ok(()));
         let standby = Request::Standby { node: "n9".into(), standby: true };

@@ -29,8 +29,7 @@ pub(crate) const PAUSE_KEY: &str = "runtime.totem.last_pause";
 
 /// An outgoing message from the services to their process group.
 #[derive(Clone, Debug)]
-#[doc(alias = "OutgoingMessage")]
-pub struct Parcel {
+pub struct OutgoingMessage {
     to: Destination,
     payload: Bytes,
 }
@@ -41,14 +40,14 @@ enum Destination {
     Peers(Group),
 }
 
-impl Parcel {
-    pub(crate) fn new(stamp: Stamp, payload: Bytes) -> Parcel {
-        Parcel { to: Destination::Own(stamp), payload }
+impl OutgoingMessage {
+    pub(crate) fn new(stamp: Stamp, payload: Bytes) -> OutgoingMessage {
+        OutgoingMessage { to: Destination::Own(stamp), payload }
     }
 
     /// A message to one of Pacemaker's groups.
-    pub(crate) fn for_peers(group: Group, payload: Bytes) -> Parcel {
-        Parcel { to: Destination::Peers(group), payload }
+    pub(crate) fn for_peers(group: Group, payload: Bytes) -> OutgoingMessage {
+        OutgoingMessage { to: Destination::Peers(group), payload }
     }
 
     #[cfg(test)]
@@ -61,12 +60,11 @@ impl Parcel {
 /// A ring command: a request from a node's services to its ring member.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-#[doc(alias = "RingCommand")]
-pub enum Wish {
+pub enum RingCommand {
     /// Join the group of all nodes.
     Join,
     /// Send to that group.
-    Send(Parcel),
+    Send(OutgoingMessage),
     /// Leave the ring: the cluster software ends.
     Leave,
     /// Use these failure detection signals from now on.
@@ -118,7 +116,7 @@ pub enum RingOutput {
 pub struct RingMember {
     pub(crate) member: Member,
     /// Messages that the ring has not taken yet, in order.
-    unsent: VecDeque<Parcel>,
+    unsent: VecDeque<OutgoingMessage>,
     /// Whether to report messages that the ring has taken.
     observed: bool,
     /// The sequence that was stored last, for a driver that executes everything in order.
@@ -181,7 +179,7 @@ impl RingMember {
         }
     }
 
-    /// Lets the others know that this node has no services until [`Wish::Join`].
+    /// Lets the others know that this node has no services until [`RingCommand::Join`].
     pub(crate) fn wait(&mut self) {
         self.member.start_in_group(waiting::group()).expect("a member joins once");
     }
@@ -198,8 +196,7 @@ impl RingMember {
     }
 
     /// Handles a ring command from the services.
-    #[doc(alias = "handle_command")]
-    pub fn handle_wish(&mut self, now: Duration, command: Wish) {
+    pub fn handle_command(&mut self, now: Duration, command: RingCommand) {
         let mut reports = VecDeque::new();
         self.take_command(now, command, &mut reports);
         self.outputs.extend(reports);
@@ -352,27 +349,27 @@ impl RingMember {
     }
 
     /// Handles a ring command, and appends the resulting events to `reports`.
-    pub(crate) fn take_command<O>(&mut self, now: Duration, command: Wish, reports: &mut VecDeque<EventOr<O>>) {
+    pub(crate) fn take_command<O>(&mut self, now: Duration, command: RingCommand, reports: &mut VecDeque<EventOr<O>>) {
         match command {
-            Wish::Join => {
+            RingCommand::Join => {
                 let own = self.member.join(GroupName::new(GROUP).expect("short enough")).expect("a member joins once");
                 (self.connection, self.watch) = (Some(own), Some(Watch::new()));
                 // An error says that it was not held.
                 _ = self.member.leave(&waiting::group());
             }
-            Wish::JoinPacemaker => {
+            RingCommand::JoinPacemaker => {
                 self.watch = None;
                 for error in Group::ALL.into_iter().filter_map(|group| self.member.join(group.name()).err()) {
                     let text = format!("this node cannot join Pacemaker's groups: {error}");
                     reports.push_back(EventOr::Event(NodeEvent::Attention(text)));
                 }
             }
-            Wish::LeavePacemaker => {
+            RingCommand::LeavePacemaker => {
                 self.watch = Some(Watch::new());
                 // An error says that it is not in that group.
                 Group::ALL.into_iter().for_each(|group| _ = self.member.leave(&group.name()));
             }
-            Wish::LeaveGroups => {
+            RingCommand::LeaveGroups => {
                 (self.connection, self.watch) = (None, None);
                 self.unsent.clear();
                 // First, so that its votes have stopped counting when the others go on without it.
@@ -381,26 +378,26 @@ impl RingMember {
                 // An error says that it is not in that group.
                 Group::ALL.map(Group::name).iter().chain([&own]).for_each(|group| _ = self.member.leave(group));
             }
-            Wish::Send(outgoing) => {
+            RingCommand::Send(outgoing) => {
                 self.unsent.push_back(outgoing);
                 self.send(reports);
             }
-            Wish::Renew { has_device } => {
+            RingCommand::Renew { has_device } => {
                 self.leases.renew(&mut self.member, now, has_device);
                 self.leases.send(&mut self.member);
             }
-            Wish::Leave => self.member.shutdown(now),
-            Wish::SetFailureDetectors(mut detectors) => {
+            RingCommand::Leave => self.member.shutdown(now),
+            RingCommand::SetFailureDetectors(mut detectors) => {
                 detectors.priority = self.detectors.priority;
                 self.detectors = detectors;
                 self.member.set_failure_detectors(detectors);
             }
-            Wish::Prioritise(priority) => {
+            RingCommand::Prioritise(priority) => {
                 self.detectors.priority = priority;
                 self.member.set_failure_detectors(self.detectors);
             }
-            Wish::CancelWaitForAll => _ = self.member.with_votes(VoteQuorum::cancel_wait_for_all),
-            Wish::WithdrawVotes => _ = self.member.with_votes(VoteQuorum::leave),
+            RingCommand::CancelWaitForAll => _ = self.member.with_votes(VoteQuorum::cancel_wait_for_all),
+            RingCommand::WithdrawVotes => _ = self.member.with_votes(VoteQuorum::leave),
         }
     }
 
@@ -412,7 +409,7 @@ impl RingMember {
             return has_renewed;
         }
         let own = GroupName::new(GROUP).expect("short enough");
-        while let Some(Parcel { to, payload }) = self.unsent.front() {
+        while let Some(OutgoingMessage { to, payload }) = self.unsent.front() {
             let sent = match to {
                 Destination::Own(stamp) if stamp.safe => self.member.send(&own, payload.clone(), Guarantee::Safe),
                 Destination::Own(_) => self.member.send(&own, payload.clone(), Guarantee::Agreed),

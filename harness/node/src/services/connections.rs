@@ -6,7 +6,7 @@ use crate::context::Context;
 use crate::inventory::Observation;
 use crate::remote::{Introduction, Later, ToRemote};
 use crate::watchdog::check_for_remote;
-use crate::{Asker, HostRights, RemoteEvent};
+use crate::{Caller, HostRights, RemoteEvent};
 use policy_core::coordinator::controller::{AgentKey, RemoteInput};
 use std::time::Duration;
 
@@ -74,7 +74,7 @@ impl Services {
 
     /// The rights of a program on a remote host; `None` if they are those of a local one.
     #[doc(hidden)]
-    pub fn host_rights(&self, host: &str, caller: &Asker) -> Option<HostRights> {
+    pub fn host_rights(&self, host: &str, caller: &Caller) -> Option<HostRights> {
         HostRights::of(self.replica.snapshot(), host, caller, self.machines.active_on(host))
     }
 

@@ -5,7 +5,7 @@ use crate::context::Context;
 use crate::fencing::{Fencing, Output};
 use crate::watchdog::Watchdog;
 use crate::wire::Envelope;
-use crate::{Asker, FencingQuestion, FencingReply, RequestError};
+use crate::{Caller, FencingQuestion, FencingReply, RequestError};
 use agents::fencer::{self, Fencer, OperationState};
 use std::time::Duration;
 
@@ -79,7 +79,7 @@ impl Services {
         &mut self,
         now: Duration,
         number: u64,
-        caller: Asker,
+        caller: Caller,
         question: FencingQuestion,
     ) -> Result<Option<FencingReply>, RequestError> {
         let allow_self = self.is_only_fencer();
@@ -104,7 +104,7 @@ impl Services {
         &mut self,
         now: Duration,
         number: u64,
-        caller: Asker,
+        caller: Caller,
         question: FencingQuestion,
     ) -> Result<Option<FencingReply>, RequestError> {
         let reply = self.take_fencing_question(now, number, caller, question);

@@ -5,7 +5,7 @@ use crate::fencing::Fencing;
 use crate::pacemaker::codec::Group;
 use crate::ring::leases;
 use crate::wire::{Confirmation, Envelope, Message, Orders, Stamp, Unread};
-use crate::{Event, Order, Readings};
+use crate::{DecodeCache, Event, Order};
 use agents::fencer;
 use cib_core::replica::{MemberId, MessageError};
 use policy_core::coordinator::controller::{self, NodeId, Receiver, RemoteNode};
@@ -151,15 +151,15 @@ impl Services {
     }
 
     /// Shares a decode cache with other nodes of the same process.
-    pub fn share_readings(&mut self, readings: Readings) {
-        self.readings = Some(readings);
+    pub fn share_decode_cache(&mut self, decode_cache: DecodeCache) {
+        self.decode_cache = Some(decode_cache);
     }
 
     /// Passes a replication message, possibly this node's own, to the CIB replica.
     fn receive_cib_message(&mut self, now: Duration, from: MemberId, bytes: Vec<u8>) -> Result<(), MessageError> {
         self.replica.follow_histories(self.controller.is_dc());
-        let Some(readings) = &self.readings else { return self.replica.handle_message(now, from, &bytes) };
-        let message = readings.of(bytes, |bytes| self.replica.decode(bytes))?;
+        let Some(decode_cache) = &self.decode_cache else { return self.replica.handle_message(now, from, &bytes) };
+        let message = decode_cache.of(bytes, |bytes| self.replica.decode(bytes))?;
         self.replica.handle_decoded(now, from, &message);
         Ok(())
     }

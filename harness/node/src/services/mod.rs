@@ -75,7 +75,7 @@ use crate::shutdown::{ForcedStop, Shutdown};
 use crate::storage::durable::Storage;
 use crate::upgrade::Members;
 use crate::watchdog::Watchdog;
-use crate::{Event, EventOr, NodeConfig, NodeEvent, Output, Readings, Wish, Work};
+use crate::{DecodeCache, Event, EventOr, NodeConfig, NodeEvent, Output, RingCommand, Work};
 use agents::executor::Executor;
 use agents::fencer::Fencer;
 use cib_core::patch::Patch;
@@ -138,7 +138,7 @@ pub struct Services {
     /// The last change of the CIB, if it came from a request and the node is [observed](NodeConfig::observed).
     last_patch: Option<Patch>,
     /// Set in a simulation.
-    readings: Option<Readings>,
+    decode_cache: Option<DecodeCache>,
     /// The exit code, if the node ends with this iteration.
     ending: Option<u8>,
     /// The time of the last pass, for inputs that bring none.
@@ -166,7 +166,7 @@ impl fmt::Debug for Services {
 }
 
 impl Services {
-    pub(crate) fn next_ring_command(&mut self) -> Option<Wish> {
+    pub(crate) fn next_ring_command(&mut self) -> Option<RingCommand> {
         self.outgoing.poll()
     }
 

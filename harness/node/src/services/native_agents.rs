@@ -3,7 +3,7 @@
 use crate::promotion::Output;
 use crate::request::Writer;
 use crate::storage::STORAGE_NAME_FILE;
-use crate::{Asker, Request, Services};
+use crate::{Caller, Request, Services};
 use agents::native::{Fitness, Registry};
 use agents::standard::{Call, Exit};
 use std::time::Duration;
@@ -61,7 +61,7 @@ impl Services {
     fn on_scores(&mut self, now: Duration, output: Output) {
         match output {
             Output::Attribute(request) => {
-                if let Err(error) = self.take_request(now, Asker::default(), request) {
+                if let Err(error) = self.take_request(now, Caller::default(), request) {
                     self.warn(format!("a promotion score is not set: {error}"));
                 }
             }

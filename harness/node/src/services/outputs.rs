@@ -2,8 +2,8 @@
 
 use super::Services;
 use crate::{
-    CibNews, Event, EventOr, FencingReply, Persist, RecordPart, RemoteOutput, Reply, SavedInput, Wanted, Wish, Work,
-    supervisor,
+    CibEvent, Event, EventOr, FencingReply, Persist, RecordPart, RemoteOutput, Reply, RingCommand, SavedInput, Wanted,
+    Work, supervisor,
 };
 use agents::executor::KillScope;
 use agents::standard::{Call, RunId};
@@ -68,8 +68,8 @@ pub enum Output {
 pub enum ServicesOutput {
     /// Pass this to the node's supervisor. Only a node that has one gives it.
     Supervisor(supervisor::Message),
-    /// Pass this to [`RingMember::handle_wish`](crate::RingMember::handle_wish).
-    Ring(Wish),
+    /// Pass this to [`RingMember::handle_command`](crate::RingMember::handle_command).
+    Ring(RingCommand),
     /// Keep this input of the scheduler. Only after [`Services::keep_inputs`].
     SaveInput(SavedInput),
     /// The reply to the fencing question with this number.
@@ -83,7 +83,7 @@ pub enum ServicesOutput {
     /// Perform this in any thread, and pass the result to [`Services::handle_done`].
     Work(Work),
     /// The CIB has changed. Only after [`Services::tell_news`].
-    News(CibNews),
+    News(CibEvent),
     /// Another node asks for a record: answer with [`Services::give_record`].
     ReadRecord(Wanted),
     /// Execute these steps in order, then call [`Services::handle_stored`] or [`Services::handle_write_failure`].

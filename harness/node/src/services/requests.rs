@@ -6,7 +6,7 @@ use crate::request::durability::Need;
 use crate::request::{Command, Output, Request, Requests, Session, Writer};
 use crate::risks::{Fault, added_without_target};
 use crate::work::Task;
-use crate::{Asker, Obstacle, RequestError, Sight};
+use crate::{AclView, Caller, Obstacle, RequestError};
 use agents::fencer;
 use cib_core::cib::Request as CibRequest;
 use policy_core::coordinator::attributes::{self, Update};
@@ -49,7 +49,7 @@ impl Services {
     pub(crate) fn with_session(
         &mut self,
         now: Duration,
-        caller: &Asker,
+        caller: &Caller,
         act: impl FnOnce(&mut Session<'_>) -> Result<(), RequestError>,
     ) -> Result<(), RequestError> {
         let unseen = self.planning.unseen();
@@ -105,14 +105,14 @@ impl Services {
         self.requests.durability().need(&cx, request, Some(&after))
     }
 
-    pub(crate) fn take_request(&mut self, now: Duration, caller: Asker, request: Request) -> Result<(), RequestError> {
+    pub(crate) fn take_request(&mut self, now: Duration, caller: Caller, request: Request) -> Result<(), RequestError> {
         self.with_session(now, &caller, |session| session.accept(request))
     }
 
     fn on_behalf(
         &mut self,
         now: Duration,
-        caller: Asker,
+        caller: Caller,
         act: impl FnOnce(&mut Session<'_>) -> Result<(), RequestError>,
     ) -> Result<(), RequestError> {
         let result = self.with_session(now, &caller, act);
@@ -124,7 +124,7 @@ impl Services {
     ///
     /// # Errors
     /// It was refused at once, and nothing is changed.
-    pub fn request_by(&mut self, now: Duration, caller: Asker, request: Request) -> Result<(), RequestError> {
+    pub fn request_by(&mut self, now: Duration, caller: Caller, request: Request) -> Result<(), RequestError> {
         self.on_behalf(now, caller, |session| session.accept(request))
     }
 
@@ -132,7 +132,7 @@ impl Services {
     ///
     /// # Errors
     /// It was refused, and nothing is changed.
-    pub fn set_private_attribute(&mut self, now: Duration, caller: Asker, update: Update) -> Result<(), RequestError> {
+    pub fn set_private_attribute(&mut self, now: Duration, caller: Caller, update: Update) -> Result<(), RequestError> {
         let request = attributes::Request::Update(vec![Update { private: true, ..update }]);
         self.on_behalf(now, caller, |session| session.change_attributes(request))
     }
@@ -141,7 +141,7 @@ impl Services {
     ///
     /// # Errors
     /// `caller` is not privileged, or there is no such resource or node.
-    pub fn fail_by(&mut self, now: Duration, caller: Asker, resource: &str, node: &str) -> Result<(), RequestError> {
+    pub fn fail_by(&mut self, now: Duration, caller: Caller, resource: &str, node: &str) -> Result<(), RequestError> {
         self.on_behalf(now, caller, |session| session.fail_resource(resource, node))
     }
 
@@ -149,7 +149,7 @@ impl Services {
     ///
     /// # Errors
     /// `caller` has no right to, there is no such node, or only its controller has ended.
-    pub fn clear_state_by(&mut self, now: Duration, caller: Asker, node: &str) -> Result<(), RequestError> {
+    pub fn clear_state_by(&mut self, now: Duration, caller: Caller, node: &str) -> Result<(), RequestError> {
         self.on_behalf(now, caller, |session| session.clear_state(node))
     }
 
@@ -161,7 +161,7 @@ impl Services {
     pub fn change_attributes_by(
         &mut self,
         now: Duration,
-        caller: Asker,
+        caller: Caller,
         request: attributes::Request,
         wait: Option<(attributes::SyncPoint, u64)>,
     ) -> Result<(), RequestError> {
@@ -169,8 +169,7 @@ impl Services {
     }
 
     /// The ACL view of this node's state for a user.
-    #[doc(alias = "acl_view")]
-    pub fn sight(&self, caller: &Asker) -> Sight<'_> {
-        Sight::of(self.cib(), caller)
+    pub fn acl_view(&self, caller: &Caller) -> AclView<'_> {
+        AclView::of(self.cib(), caller)
     }
 }

@@ -1,7 +1,7 @@
 //! Routes the steps of a [`Shutdown`] and of a forced stop.
 
 use super::Services;
-use crate::Wish;
+use crate::RingCommand;
 use crate::context::Context;
 use crate::shutdown::{Conditions, Hindrance, Output, Shutdown};
 use crate::storage::QUORUMS_FILE;
@@ -28,9 +28,9 @@ impl Services {
             }
             Output::WithdrawVotes => {
                 self.drain_ownership(now);
-                self.outgoing.push(Wish::WithdrawVotes);
+                self.outgoing.push(RingCommand::WithdrawVotes);
             }
-            Output::LeaveGroups => self.outgoing.push(Wish::LeaveGroups),
+            Output::LeaveGroups => self.outgoing.push(RingCommand::LeaveGroups),
             Output::Exit => {
                 if self.ownership.fencing_is_survivable(&context!(self, now)) {
                     self.store_file(QUORUMS_FILE, &self.ownership.absences.history(self.config.life));

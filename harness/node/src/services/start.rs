@@ -63,7 +63,7 @@ impl Services {
             fencing: Fencing::new(now),
             membership: Membership::new(&config, replica.cib().document()),
             replica,
-            readings: None,
+            decode_cache: None,
             detection: Detection::default(),
             requests: Requests::default(),
             syncing: None,

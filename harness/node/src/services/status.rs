@@ -95,8 +95,7 @@ impl Services {
 
     /// Iteration count: the number of inputs so far that reached the services. While it is unchanged, so is all visible
     /// state except the ring's timers.
-    #[doc(alias = "iterations")]
-    pub fn turns(&self) -> u64 {
+    pub fn iterations(&self) -> u64 {
         self.iterations
     }
 

@@ -2,7 +2,7 @@
 
 use super::Services;
 use crate::supervisor::{ExitReason, Message, NodeState, Notice};
-use crate::{Wish, inventory};
+use crate::{RingCommand, inventory};
 use agents::executor::Orphan;
 use agents::standard::RunId;
 use std::time::Duration;
@@ -22,7 +22,7 @@ impl Services {
         self.watchdog.inherit(inherited.watchdog_fencing, complete && !inherited.resources.is_empty());
         // `wait_for_all` keeps a fenced machine from fencing back after its boot. This one has not booted.
         if inherited.is_last_of_two && self.config.totem.quorum.two_node {
-            self.outgoing.push(Wish::CancelWaitForAll);
+            self.outgoing.push(RingCommand::CancelWaitForAll);
         }
         self.inherit(inherited.resources());
     }

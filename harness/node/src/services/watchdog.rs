@@ -7,7 +7,7 @@ use crate::request::Writer;
 use crate::storage::{DECLARATIONS_FILE, LEASES_FILE};
 use crate::supervisor::STAY_DOWN;
 use crate::watchdog::{Local, Output, Watchdog};
-use crate::{Wish, wire};
+use crate::{RingCommand, wire};
 use policy_core::display::report::WATCHDOG_INEFFECTIVE;
 use std::time::Duration;
 
@@ -42,7 +42,7 @@ impl Services {
         match output {
             Output::Send(message) => self.send_message(&wire::Message::Watchdogs(message)),
             Output::Renew { .. } if self.outgoing.is_held() => {}
-            Output::Renew { has_device } => self.outgoing.push(Wish::Renew { has_device }),
+            Output::Renew { has_device } => self.outgoing.push(RingCommand::Renew { has_device }),
             Output::Store(stored) => {
                 self.store_file(DECLARATIONS_FILE, &stored.table);
                 self.store_file(LEASES_FILE, &stored);

@@ -11,8 +11,7 @@ const CAPACITY: usize = 64 << 10;
 
 /// A cache of decoded CIB messages, for simulations. Clones share their content.
 #[derive(Clone, Debug, Default)]
-#[doc(alias = "DecodeCache")]
-pub struct Readings(Arc<Mutex<Cache>>);
+pub struct DecodeCache(Arc<Mutex<Cache>>);
 
 #[derive(Debug, Default)]
 struct Cache {
@@ -21,7 +20,7 @@ struct Cache {
     bytes: usize,
 }
 
-impl Readings {
+impl DecodeCache {
     /// Looks these bytes up, and calls `decode` on a miss.
     pub(crate) fn of(
         &self,
@@ -51,11 +50,11 @@ mod tests {
 
     #[test]
     fn equal_bytes_are_read_once_and_not_kept_for_ever() {
-        let readings = Readings::default();
+        let decode_cache = DecodeCache::default();
         let (replica, _) = Replica::recover(Config::new(MemberId(1), "n1"), &[], Duration::ZERO);
         let read = |number| {
             let bytes = Message::Stored { round: 1, origin: MemberId(1), number }.encode();
-            readings.clone().of(bytes, |bytes| replica.decode(bytes)).unwrap()
+            decode_cache.clone().of(bytes, |bytes| replica.decode(bytes)).unwrap()
         };
         let first = read(0);
         assert!(!Arc::ptr_eq(&first, &read(1)));

@@ -15,7 +15,7 @@ use crate::world::network::MAX_LINKS;
 use crate::world::pacemaker;
 use crate::{Bug, BuildError, Builder, Clock, Disk, Network, NodeIx, SimEvent, Simulation};
 use cib_core::xml::Document;
-use harness_node::{NodeConfig, Readings};
+use harness_node::{DecodeCache, NodeConfig};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
@@ -89,7 +89,7 @@ impl Builder {
         Ok(config)
     }
 
-    fn host(&self, at: NodeIx, mut config: NodeConfig, readings: Readings, rng: &mut ChaCha8Rng) -> Host {
+    fn host(&self, at: NodeIx, mut config: NodeConfig, decode_cache: DecodeCache, rng: &mut ChaCha8Rng) -> Host {
         let nodes = &self.script.scenario.nodes;
         config.seed = rng.random();
         let drift = if self.drift_ppm > 0 { rng.random_range(-self.drift_ppm..=self.drift_ppm) } else { 0 };
@@ -100,7 +100,7 @@ impl Builder {
             is_pacemaker: pacemaker::is_installed(&config),
             config,
             node: None,
-            readings,
+            decode_cache,
             disk: Disk::new(disk_lies),
             other_files: Disk::default(),
             last_copy: None,
@@ -126,9 +126,9 @@ impl Builder {
 
     fn assemble(&self, cib: &Document, known: Names) -> Result<Simulation, BuildError> {
         let (script, scenario) = (&self.script, &self.script.scenario);
-        let (corosync, readings) = (Corosync::of(script), Readings::default());
+        let (corosync, decode_cache) = (Corosync::of(script), DecodeCache::default());
         let mut rng = ChaCha8Rng::seed_from_u64(self.seed);
-        let host = |at| Ok(self.host(at, self.node_config(at, &corosync, cib)?, readings.clone(), &mut rng));
+        let host = |at| Ok(self.host(at, self.node_config(at, &corosync, cib)?, decode_cache.clone(), &mut rng));
         let hosts = (0..scenario.nodes.len()).map(host).collect::<Result<Vec<_>, BuildError>>()?;
         Ok(Simulation {
             builder: self.clone(),

@@ -3,7 +3,7 @@
 use crate::Simulation;
 use crate::tools::Tools;
 use crate::world::host::Host;
-use harness_node::Readings;
+use harness_node::DecodeCache;
 use rand::rngs::ChaCha8Rng;
 use std::time::Duration;
 
@@ -51,11 +51,11 @@ impl Simulation {
             return None;
         }
         // Copies on different threads would contend for one cache.
-        let readings = Readings::default();
+        let decode_cache = DecodeCache::default();
         Some(Simulation {
             builder: self.builder.clone(),
             rng: ChaCha8Rng::deserialize_state(&self.rng.serialize_state()),
-            hosts: self.hosts.iter().map(|host| host.fork(&readings)).collect(),
+            hosts: self.hosts.iter().map(|host| host.fork(&decode_cache)).collect(),
             alarms: self.alarms.clone(),
             remotes: self.remotes.clone(),
             remote_index: self.remote_index.clone(),
@@ -87,14 +87,14 @@ impl Simulation {
 }
 
 impl Host {
-    fn fork(&self, readings: &Readings) -> Host {
+    fn fork(&self, decode_cache: &DecodeCache) -> Host {
         let mut node = self.node.clone();
-        node.iter_mut().for_each(|node| node.parts().1.share_readings(readings.clone()));
+        node.iter_mut().for_each(|node| node.parts().1.share_decode_cache(decode_cache.clone()));
         Host {
             name: self.name.clone(),
             config: self.config.clone(),
             node,
-            readings: readings.clone(),
+            decode_cache: decode_cache.clone(),
             disk: self.disk.clone(),
             other_files: self.other_files.clone(),
             last_copy: self.last_copy.clone(),

@@ -7,8 +7,8 @@ use crate::world::arbiter::QuorumDevice;
 use crate::{Bug, Kind, NodeIx, Simulation};
 use agents::standard::{Exit, RunId};
 use harness_node::{
-    Asker, Output, Persist, RemoteEvent, Request, RequestError, RingMember, RingOutput, Services, ServicesOutput, Wish,
-    Work,
+    Caller, Output, Persist, RemoteEvent, Request, RequestError, RingCommand, RingMember, RingOutput, Services,
+    ServicesOutput, Work,
 };
 use rand::{Rng, RngExt};
 use std::collections::VecDeque;
@@ -24,7 +24,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 /// An input for the ring member.
 #[derive(Clone, Debug)]
 enum ToRing {
-    Command(Wish),
+    Command(RingCommand),
     /// A ring sequence is on disk.
     Stored(u64),
 }
@@ -251,10 +251,10 @@ impl Simulation {
             match output {
                 ServicesOutput::Supervisor(message) => self.send_to_supervisor(at, message),
                 // It only ranks nodes, so its delay is not worth a random number.
-                ServicesOutput::Ring(command @ Wish::Prioritise(_)) => {
+                ServicesOutput::Ring(command @ RingCommand::Prioritise(_)) => {
                     let host = &mut self.hosts[at];
                     let now = host.clock.local(self.now);
-                    host.node.iter_mut().for_each(|node| node.parts().0.handle_wish(now, command.clone()));
+                    host.node.iter_mut().for_each(|node| node.parts().0.handle_command(now, command.clone()));
                 }
                 ServicesOutput::Ring(command) => {
                     let arrives = self.now + latency(&mut self.rng);
@@ -404,7 +404,7 @@ impl Simulation {
 impl ToRing {
     fn reach(self, ring: &mut RingMember, now: Duration) {
         match self {
-            ToRing::Command(command) => ring.handle_wish(now, command),
+            ToRing::Command(command) => ring.handle_command(now, command),
             ToRing::Stored(sequence) => ring.handle_stored(sequence),
         }
     }
@@ -415,7 +415,7 @@ impl Input {
         match self {
             Input::Exit(run, exit) => services.handle_exit(now, run, exit),
             Input::Fitness(resource, fitness) => services.handle_fitness(now, &resource, fitness),
-            Input::Request(request) => return services.request_by(now, Asker::default(), request),
+            Input::Request(request) => return services.request_by(now, Caller::default(), request),
             Input::Remote(remote, event) => services.handle_remote(now, &remote, event),
             Input::Shutdown => services.shutdown(now),
         }

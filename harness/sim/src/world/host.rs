@@ -7,7 +7,7 @@ use crate::world::driver::Waiting;
 use crate::world::pacemaker;
 use crate::world::supervision::Processes;
 use crate::{Clock, Disk};
-use harness_node::{Node, NodeConfig, Readings, Stored};
+use harness_node::{DecodeCache, Node, NodeConfig, Stored};
 use std::collections::VecDeque;
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ pub(crate) struct Host {
     pub(crate) config: NodeConfig,
     pub(crate) node: Option<Box<Node>>,
     /// Shared by all hosts.
-    pub(crate) readings: Readings,
+    pub(crate) decode_cache: DecodeCache,
     pub(crate) disk: Disk,
     /// Whether the software that was started last emulates Pacemaker.
     pub(crate) is_pacemaker: bool,
@@ -111,7 +111,7 @@ impl Host {
         config.epoch = self.epoch();
         let stored = Stored::read(|name| self.disk.read(name).map(<[u8]>::to_vec), self.disk.names());
         let node = self.node.insert(Box::new(Node::new(config, stored, self.clock.local(now))?));
-        node.parts().1.share_readings(self.readings.clone());
+        node.parts().1.share_decode_cache(self.decode_cache.clone());
         if let Some(tampering) = &mut self.tampering {
             tampering.starts();
         }

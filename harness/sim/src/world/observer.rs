@@ -157,7 +157,7 @@ impl Simulation {
         let host = &mut self.hosts[at];
         // Most inputs are tokens, which change nothing above the ring. Checks that depend only on time concern
         // coordinators.
-        let iteration = host.node.as_ref().filter(|node| !node.is_dc()).map(|node| (host.boot, node.turns()));
+        let iteration = host.node.as_ref().filter(|node| !node.is_dc()).map(|node| (host.boot, node.iterations()));
         if std::mem::replace(&mut host.observed, iteration) == iteration && iteration.is_some() {
             return;
         }

@@ -8,7 +8,7 @@ use crate::pacemaker::{NodeHandle, ToNode, ended, next_refresh};
 use crate::{priority, threads};
 use cib_core::acl::UNKNOWN_GROUPS;
 use cib_core::xml::{Document, Limits};
-use harness_node::Asker;
+use harness_node::Caller;
 use harness_node::pacemaker_remote::{FromProgram, IpcRequest, ToProgram};
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
@@ -79,7 +79,7 @@ impl Programs {
                 permanent: false,
             };
             let question = Question::cluster(request);
-            node.ask(&question, &Asker::default(), std::future::pending()).await.map(drop)
+            node.ask(&question, &Caller::default(), std::future::pending()).await.map(drop)
         });
     }
 
@@ -123,7 +123,7 @@ impl Host {
     ) -> io::Result<()> {
         let Some(mut last) = requests.recv().await else { return Ok(()) };
         // The daemon does not say which groups its user is in.
-        let caller = Asker { user: Some(last.user.clone()), groups: vec![UNKNOWN_GROUPS.to_owned()] };
+        let caller = Caller { user: Some(last.user.clone()), groups: vec![UNKNOWN_GROUPS.to_owned()] };
         let mut is_request = true;
         loop {
             let (view, begun) = (self.view().await?, Instant::now());

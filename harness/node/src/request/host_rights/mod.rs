@@ -11,7 +11,7 @@ mod writes;
 
 pub use connection::restricted_hosts;
 
-use crate::Asker;
+use crate::Caller;
 use cib_core::cib::Cib;
 use cib_core::xml::{Document, XmlNode};
 use policy_core::coordinator::attributes::{Request, Update};
@@ -30,7 +30,7 @@ const PREFIXES: [&str; 3] = ["master-", "fail-count-", "last-failure-"];
 #[derive(Clone, Debug)]
 pub struct HostRights {
     host: String,
-    caller: Asker,
+    caller: Caller,
     cib: Arc<Cib>,
     /// The id of the resource that provides the host.
     connection: String,
@@ -77,7 +77,7 @@ impl HostRights {
     pub(crate) fn of<'a>(
         cib: Arc<Cib>,
         host: &str,
-        caller: &Asker,
+        caller: &Caller,
         active: impl Iterator<Item = &'a str>,
     ) -> Option<HostRights> {
         let doc = cib.document();

@@ -32,7 +32,7 @@ fn cib(more: &str) -> Cib {
 
 /// The rights of `far`, where `web` is being started.
 fn rights(cib: &Cib) -> HostRights {
-    HostRights::of(Arc::new(cib.clone()), "far", &Asker::default(), ["web"].into_iter()).unwrap()
+    HostRights::of(Arc::new(cib.clone()), "far", &Caller::default(), ["web"].into_iter()).unwrap()
 }
 
 fn modify(section: &str, xml: &str) -> CibRequest {
@@ -152,7 +152,7 @@ fn the_command_of_the_refusal_gives_that_host_all_rights() {
     let mut doc = cib(bundle).into_document();
     for (left, host) in ["box-0", "guest", "far"].into_iter().enumerate().rev() {
         let rights = |doc: &Document| {
-            HostRights::of(Arc::new(Cib::from_document(doc.clone())), host, &Asker::default(), [].into_iter())
+            HostRights::of(Arc::new(Cib::from_document(doc.clone())), host, &Caller::default(), [].into_iter())
         };
         let (restricted, (_, command)) = (rights(&doc).unwrap(), restricted_hosts(&doc).remove(0));
         assert!(restricted.refusal().ends_with(&command), "{command}");
@@ -170,7 +170,7 @@ fn a_guest_writes_the_attributes_of_its_machines_node_only_if_that_is_their_targ
         let state = Document::parse(&STATUS.replace("far", "n1").replace(r#""db""#, r#""vm""#)).unwrap();
         doc.copy(doc.child(doc.root(), "status").unwrap(), &state, state.root());
         let rights =
-            HostRights::of(Arc::new(Cib::from_document(doc)), "guest", &Asker::default(), [].into_iter()).unwrap();
+            HostRights::of(Arc::new(Cib::from_document(doc)), "guest", &Caller::default(), [].into_iter()).unwrap();
         assert_eq!(rights.may_set_attribute("n1", "pingd"), is_allowed);
         for (node, name) in [("n2", "pingd"), ("n1", "standby"), ("n1", "master-db"), ("n1", "rack")] {
             assert!(!rights.may_set_attribute(node, name), "{name} of {node}");

@@ -5,7 +5,7 @@
 
 use super::view::node_of;
 use super::{HostRights, states, with_ancestors};
-use crate::Sight;
+use crate::AclView;
 use cib_core::cib::{Cib, Code, Holder, Request};
 use cib_core::options::cluster_option;
 use cib_core::patch::path_of;
@@ -83,7 +83,7 @@ impl HostRights {
     /// # Errors
     /// The write fails: with `Code::Eperm` if the host has no right to it.
     pub fn reduce(&self, request: Request) -> Result<Option<Request>, Code> {
-        let request = Sight::of(&self.cib, &self.caller).restrict(request)?;
+        let request = AclView::of(&self.cib, &self.caller).restrict(request)?;
         let before = self.masked(self.cib.document().clone());
         let mut after = Cib::from_document(before.clone());
         let trial = Request { user: None, final_versions: true, ..request.clone() };

@@ -4,7 +4,7 @@ mod rebooted;
 
 use super::Services;
 use crate::pacemaker::codec::{Group, framed, unframed};
-use crate::{Event, Node, NodeConfig, Output, Parcel, Persist, Stored, Wish};
+use crate::{Event, Node, NodeConfig, OutgoingMessage, Output, Persist, RingCommand, Stored};
 use bytes::Bytes;
 use cib_core::xml::{Document, Limits};
 use std::collections::BTreeMap;
@@ -145,8 +145,8 @@ impl Ash {
             }
         }
         while let Some(command) = self.services.next_ring_command() {
-            let Wish::Send(outgoing) = command else { continue };
-            let (group, payload) = Parcel::into_parts(outgoing);
+            let RingCommand::Send(outgoing) = command else { continue };
+            let (group, payload) = OutgoingMessage::into_parts(outgoing);
             if Group::named(&group).is_some() {
                 self.sent.push(Document::parse_bytes(&unframed(&payload), &Limits::file()).unwrap());
             }
