@@ -14,7 +14,7 @@ const CONF: &str = "totem {\n version: 2\n transport: udpu\n\
 fuzz_target!(|data: &[u8]| {
     let folder = metronome_fuzz::state_directory(data);
     let Ok(mut disk) = Disk::open(folder.path()) else { return };
-    let Ok(stored) = disk.begin_life().and_then(|_| disk.stored()) else { return };
+    let Ok(stored) = disk.next_incarnation().and_then(|_| disk.stored()) else { return };
     let config = NodeConfig::new("n1", &[[127, 0, 0, 1].into()], CONF, Duration::ZERO).expect("a constant");
     let Ok(mut node) = Node::new(config, stored, Duration::ZERO) else { return };
     node.handle_timeout(Duration::from_secs(5));

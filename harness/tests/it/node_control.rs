@@ -101,10 +101,10 @@ fn run(folder: &Path) -> Result<(), DriveError> {
     let mut disk = Disk::open(folder.join("state")).unwrap();
     let (transport, links) = Transport::open(&config).unwrap();
     let clock = Clock::default();
-    let life = disk.begin_life().unwrap();
+    let incarnation = disk.next_incarnation().unwrap();
     let node_config = NodeConfig {
-        life,
-        seed: life.into(),
+        life: incarnation,
+        seed: incarnation.into(),
         initial_cib: Some(cib.write()),
         links,
         ..NodeConfig::of(config.clone(), "only", clock.epoch())

@@ -62,7 +62,7 @@ fn a_directory_of_the_first_release_is_opened_whole_and_unchanged() {
     let stored = disk.stored().unwrap();
     assert_eq!((disk.format(), stored.ring_sequence(), stored.tracked_votes()), (1, 10, 1));
     assert_eq!(all(folder.path()), before);
-    assert_eq!(disk.begin_life().unwrap(), 3);
+    assert_eq!(disk.next_incarnation().unwrap(), 3);
     drop(disk);
     assert_eq!(resources(folder.path()), ["web", "mail"]);
     let version = |path: &Path| fs::read_to_string(path.join("cib.xml")).unwrap().contains("epoch=\"5\"");
@@ -88,7 +88,7 @@ fn a_backup_returns_as_it_was() {
     assert_eq!((restored.about.node.as_str(), restored.about.format, restored.format), ("n1", 1, Some(1)));
     assert_eq!(restored.about.configuration.as_deref(), Some("0.5.0"));
     assert_eq!(restored.configuration.as_deref(), Some("0.9.0"));
-    assert_eq!((restored.ring_sequence.kept, restored.lives.kept, restored.expected_votes.kept), (72, 8, 1));
+    assert_eq!((restored.ring_sequence.kept, restored.incarnation.kept, restored.expected_votes.kept), (72, 8, 1));
     let mut expected = before;
     expected.insert(folder.path().join("ringid"), b"72\n".to_vec());
     expected.insert(folder.path().join("lives"), b"8\n".to_vec());
@@ -101,9 +101,9 @@ fn a_restore_skips_numbers_that_may_have_been_used() {
     let folder = tempfile::tempdir().unwrap();
     let empty = folder.path().join("new/state");
     let restored = restore(&empty, archive.as_slice()).unwrap();
-    assert_eq!((restored.format, restored.lives.saved, restored.lives.found), (None, 2, None));
-    assert!(restored.lives.kept > 1_700_000_000 && restored.ring_sequence.kept >= 1000, "{restored:?}");
-    assert_eq!(u64::from(Disk::open(&empty).unwrap().begin_life().unwrap()), restored.lives.kept + 1);
+    assert_eq!((restored.format, restored.incarnation.saved, restored.incarnation.found), (None, 2, None));
+    assert!(restored.incarnation.kept > 1_700_000_000 && restored.ring_sequence.kept >= 1000, "{restored:?}");
+    assert_eq!(u64::from(Disk::open(&empty).unwrap().next_incarnation().unwrap()), restored.incarnation.kept + 1);
     assert_eq!(resources(&empty), ["web", "mail"]);
 }
 

@@ -83,7 +83,7 @@ fn directories_of_format_2_open_whole() {
         assert_eq!((disk.format(), stored.format()), (2, 2), "{release}");
         assert_eq!((stored.ring_sequence(), stored.tracked_votes()), (number("ringid"), 3), "{release}");
         assert_eq!(files(folder.path()), before, "{release}");
-        assert_eq!(u64::from(disk.begin_life().unwrap()), number("lives") + 1, "{release}");
+        assert_eq!(u64::from(disk.next_incarnation().unwrap()), number("lives") + 1, "{release}");
         drop(disk);
         assert_cib_is_read_whole(folder.path());
     }
@@ -125,7 +125,7 @@ fn backups_of_releases_are_restored_whole() {
 
         // A restore skips the numbers that the node may have used since.
         let mut expected = files(&fixture(release).join("n1"));
-        for (name, number) in [("ringid", restored.ring_sequence), ("lives", restored.lives)] {
+        for (name, number) in [("ringid", restored.ring_sequence), ("lives", restored.incarnation)] {
             let saved = expected.insert(name.to_owned(), format!("{}\n", number.kept)).unwrap();
             assert_eq!(saved.trim().parse(), Ok(number.saved), "{release}: {name}");
             assert!(number.kept > number.saved, "{release}: {name}");

@@ -119,8 +119,10 @@ fn partition(history: &History, loss: &Entry) -> Option<String> {
 /// Describes the return of a node after a partition.
 fn healed(history: &History, join: &Entry) -> Option<String> {
     let other = about(join, "joined")?;
-    let mut before =
-        journal(history, &join.node).iter().rev().filter(|entry| entry.time < join.time && entry.life == join.life);
+    let mut before = journal(history, &join.node)
+        .iter()
+        .rev()
+        .filter(|entry| entry.time < join.time && entry.incarnation == join.incarnation);
     let loss = before.find(|entry| about(entry, "lost") == Some(other))?;
     Some(format!("the cut between {} is over", sides(history, loss)?))
 }

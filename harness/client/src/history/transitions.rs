@@ -68,17 +68,17 @@ pub fn transitions(history: &History, period: Period) -> Vec<Transition> {
             let Some(about) = &entry.transition else { continue };
             let input = about.input.as_deref().and_then(|name| near(name, entry.time)).cloned();
             let same = |(incarnation, known): &&mut (u32, Transition)| {
-                *incarnation == entry.life && known.number == Some(about.number)
+                *incarnation == entry.incarnation && known.number == Some(about.number)
             };
             match about.step {
                 Step::Plan => {
                     let new = Transition::new(&entry.node, entry.time, input);
                     own.push((
-                        entry.life,
+                        entry.incarnation,
                         Transition { number: Some(about.number), causes: about.causes.clone(), ..new },
                     ));
                 }
-                Step::Action => _ = begun.insert((entry.life, Some(about.number))),
+                Step::Action => _ = begun.insert((entry.incarnation, Some(about.number))),
                 Step::End => {
                     if let Some((_, known)) = own.iter_mut().rev().find(same) {
                         (known.end, known.tally) = (Some(entry.time), about.tally);

@@ -127,7 +127,7 @@ impl Embedded {
         let (transport, links) = Transport::open(&config.totem)?;
         let clock = Clock::default();
         config.epoch = clock.epoch();
-        config.life = disk.begin_life()?;
+        config.life = disk.next_incarnation()?;
         // In a directory of its own, so that no backup has it. If that cannot be made, the node logs it and goes on.
         let has_run_unrecorded = std::fs::create_dir(state_dir.join("run")).is_ok() && state_dir.join(FILE).exists();
         let record = Record::read(&state_dir.join("run/node"), has_run_unrecorded);

@@ -16,8 +16,7 @@ pub enum Order {
     /// The ring has accepted a message from this node.
     Submitted {
         /// The incarnation of this node.
-        #[doc(alias = "incarnation")]
-        life: u32,
+        incarnation: u32,
         /// Counts its messages from 0.
         count: u32,
     },
@@ -26,8 +25,7 @@ pub enum Order {
         /// Id of the sender.
         from: u32,
         /// The incarnation of the sender.
-        #[doc(alias = "incarnation")]
-        life: u32,
+        incarnation: u32,
         /// Counts the sender's messages from 0.
         count: u32,
         /// The ring in which it was ordered.
@@ -39,6 +37,20 @@ pub enum Order {
     },
     /// The ring's configuration changed at this point of the order.
     Changed(ConfigurationChange),
+}
+
+impl fmt::Display for Order {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Order::Submitted { incarnation, count } => write!(f, "Submitted {{ life: {incarnation}, count: {count} }}"),
+            Order::Delivered { from, incarnation, count, ring, seq, safe } => write!(
+                f,
+                "Delivered {{ from: {from}, life: {incarnation}, count: {count}, ring: {ring:?}, seq: {seq}, \
+                 safe: {safe} }}"
+            ),
+            Order::Changed(_) => write!(f, "{self:?}"),
+        }
+    }
 }
 
 /// An event of a node.
@@ -213,7 +225,7 @@ impl fmt::Display for Event {
             Event::Synchronized { version, owner: Some(owner) } => {
                 write!(f, "all nodes have taken the CIB of {owner}: {version}")
             }
-            Event::Order(order) => write!(f, "{order:?}"),
+            Event::Order(order) => write!(f, "{order}"),
             Event::CibLoaded(text) | Event::Warning(text) => f.write_str(text),
         }
     }

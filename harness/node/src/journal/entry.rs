@@ -68,8 +68,8 @@ pub struct Entry {
     /// Milliseconds since the node started, which do not depend on its clock.
     pub up: u64,
     /// The incarnation number of the node.
-    #[doc(alias = "incarnation")]
-    pub life: u32,
+    #[serde(rename = "life")]
+    pub incarnation: u32,
     /// The node that has written it.
     pub node: String,
     /// The coordinator at that time, as that node knew it.
@@ -180,7 +180,7 @@ impl Outcome {
 #[serde(default)]
 #[non_exhaustive]
 pub struct Transition {
-    /// The transition number. It is unique together with `node` and `life`, since each coordinator counts anew.
+    /// The transition number. It is unique together with `node` and `incarnation`, since each coordinator counts anew.
     pub number: i64,
     /// Which part of the decision the entry is about.
     pub step: Step,

@@ -131,7 +131,7 @@ impl Recorder {
 
     fn at(&self, moment: Moment, entry: Entry) -> Entry {
         let Moment { time, up, dc, ring, quorate } = moment;
-        Entry { time, up, dc, ring, quorate, node: self.node.clone(), life: self.incarnation, ..entry }
+        Entry { time, up, dc, ring, quorate, node: self.node.clone(), incarnation: self.incarnation, ..entry }
     }
 
     /// Handles an event of the node. `None` if it is of no use later.

@@ -57,7 +57,7 @@ impl OutgoingMessage {
     }
 }
 
-/// A ring command: a request from a node's services to its ring member.
+/// A request from a node's services to its ring member.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum RingCommand {
@@ -67,7 +67,7 @@ pub enum RingCommand {
     Send(OutgoingMessage),
     /// Leave the ring: the cluster software ends.
     Leave,
-    /// Use these failure detection signals from now on.
+    /// Use these failure detectors from now on.
     SetFailureDetectors(FailureDetectors),
     /// Tell the others that this node is about to leave with its votes, as `allow_downscale` requires.
     WithdrawVotes,
@@ -418,7 +418,7 @@ impl RingMember {
             match sent {
                 Ok(()) => {
                     if let (true, Destination::Own(stamp)) = (self.observed, to) {
-                        let submitted = Order::Submitted { life: stamp.incarnation, count: stamp.count };
+                        let submitted = Order::Submitted { incarnation: stamp.incarnation, count: stamp.count };
                         reports.push_back(EventOr::Event(Event::Order(submitted).into()));
                     }
                     self.unsent.pop_front();

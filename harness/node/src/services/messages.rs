@@ -55,7 +55,7 @@ impl Services {
 
     fn note_delivery(&mut self, from: NodeId, ring: RingId, seq: u32, stamp: Option<Stamp>) {
         if let Some(Stamp { incarnation, count, safe }) = stamp.filter(|_| self.config.observed) {
-            self.emit(Event::Order(Order::Delivered { from, life: incarnation, count, ring, seq, safe }));
+            self.emit(Event::Order(Order::Delivered { from, incarnation, count, ring, seq, safe }));
         }
     }
 

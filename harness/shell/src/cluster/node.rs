@@ -297,7 +297,7 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
     let (transport, links) = open_ring(&config)?;
     let ports = if links.is_some() { transport.ports()? } else { Vec::new() };
     let clock = Clock::default();
-    let incarnation = disk.begin_life()?;
+    let incarnation = disk.next_incarnation()?;
     take_over(arguments, &config, &mut disk)?;
     let name = arguments.node_name();
     let socket = arguments.socket.clone().unwrap_or_else(socket_path);

@@ -408,9 +408,9 @@ fn log(part: &Part, entries: &[Entry]) -> String {
             _ => "info",
         };
         let begin = format!("{} {}", time.strftime("%b %d %H:%M:%S"), part.node);
-        log += &format!("{begin} {program}[{}]:  {level}: {}\n", entry.life, entry.text);
+        log += &format!("{begin} {program}[{}]:  {level}: {}\n", entry.incarnation, entry.text);
         for line in entry.transcript.iter().flat_map(|transcript| transcript.log_lines().skip(1)) {
-            log += &format!("{begin} lrmd/pacemaker-execd[{}]:  {level}: {line}\n", entry.life);
+            log += &format!("{begin} lrmd/pacemaker-execd[{}]:  {level}: {line}\n", entry.incarnation);
         }
         if step == Some(Step::Plan)
             && let Some(transition) = &entry.transition
@@ -420,7 +420,7 @@ fn log(part: &Part, entries: &[Entry]) -> String {
             log += &format!(
                 "{begin} crmd/pacemaker-controld[{}]:  notice: Processing graph {number} (ref=pe_calc-dc-{}-{number}) \
                  derived from {file}\n",
-                entry.life,
+                entry.incarnation,
                 entry.time / 1000,
             );
         }

@@ -83,7 +83,7 @@ fn summary(restored: &Restored, arguments: &Arguments) -> String {
         };
     };
     number("Ring sequence", restored.ring_sequence);
-    number("Starts", restored.lives);
+    number("Starts", restored.incarnation);
     if restored.expected_votes.kept > 0 {
         number("Expected votes", restored.expected_votes);
     }

@@ -11,15 +11,22 @@ use totem_core::ring::{ConfigurationChange, ConfigurationKind};
 use totem_core::wire::{NodeId, RingId};
 
 /// Identifies a message of a run: the node that submitted it, its incarnation, and the number of the message.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Token {
     /// The originator.
     pub node: NodeId,
     /// The originator's incarnation: the number of its restarts at that time.
-    #[doc(alias = "incarnation")]
-    pub life: u32,
+    pub incarnation: u32,
     /// 0, 1, 2, … in submission order.
     pub count: u32,
+}
+
+/// Violations show a token in this form.
+impl std::fmt::Debug for Token {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Token { node, incarnation, count } = self;
+        f.debug_struct("Token").field("node", node).field("life", incarnation).field("count", count).finish()
+    }
 }
 
 /// Something a node did or saw.
@@ -84,12 +91,12 @@ struct Tokens(FxHashMap<(NodeId, u32), SmallVec<RangeInclusive<u32>, 1>>);
 
 impl Tokens {
     fn contains(&self, token: &Token) -> bool {
-        let runs = self.0.get(&(token.node, token.life)).map_or(&[][..], SmallVec::as_slice);
+        let runs = self.0.get(&(token.node, token.incarnation)).map_or(&[][..], SmallVec::as_slice);
         runs.get(runs.partition_point(|run| *run.end() < token.count)).is_some_and(|run| run.contains(&token.count))
     }
 
     /// Adds a message. Returns the highest number of its sender before, or `Err` if it is not new.
-    fn insert(&mut self, Token { node, life: incarnation, count }: Token) -> Result<Option<u32>, ()> {
+    fn insert(&mut self, Token { node, incarnation, count }: Token) -> Result<Option<u32>, ()> {
         let runs = self.0.entry((node, incarnation)).or_default();
         let (highest, at) = (runs.last().map(|run| *run.end()), runs.partition_point(|run| *run.end() < count));
         if runs.get(at).is_some_and(|run| run.contains(&count)) {
@@ -191,8 +198,7 @@ impl Evs {
     }
 
     /// The incarnation of a node: the number of its restarts, as in the [`Token`]s that it submits.
-    #[doc(alias = "incarnation")]
-    pub fn life(&self, node: NodeId) -> u32 {
+    pub fn incarnation(&self, node: NodeId) -> u32 {
         self.nodes.get(&node).map_or(0, |w| w.incarnation)
     }
 
@@ -465,7 +471,7 @@ impl Evs {
         for &node in alive {
             let Some(watched) = self.nodes.get(&node) else { continue };
             for count in 0..watched.submitted {
-                let token = Token { node, life: watched.incarnation, count };
+                let token = Token { node, incarnation: watched.incarnation, count };
                 if !watched.delivered.contains(&token) {
                     return Err(Violation {
                         invariant: 15,
@@ -503,7 +509,7 @@ mod tests {
             evs.observe(node, Event::Changed(&change(ConfigurationKind::Transitional, 4, &[], &[])))?;
             evs.observe(node, Event::Changed(&change(ConfigurationKind::Regular, 4, &both, &both)))?;
         }
-        let (token, ring) = (Token { node: NodeId(1), life: 0, count: 0 }, RingId::new(NodeId(1), 4));
+        let (token, ring) = (Token { node: NodeId(1), incarnation: 0, count: 0 }, RingId::new(NodeId(1), 4));
         evs.observe(NodeId(1), Event::Submitted(token))?;
         evs.observe(NodeId(1), Event::Delivered { token, from: NodeId(1), ring, seq: 1, safe: true })?;
         for &node in &both {
@@ -524,7 +530,7 @@ mod tests {
 
         #[test]
         fn runs_hold_what_a_set_holds(added in prop::collection::vec((0..2_u32, 0..24_u32), 0..40)) {
-            let token = |(incarnation, count)| Token { node: NodeId(1), life: incarnation, count };
+            let token = |(incarnation, count)| Token { node: NodeId(1), incarnation, count };
             let (mut runs, mut set) = (Tokens::default(), BTreeSet::new());
             for (incarnation, count) in added {
                 let highest = set.range((incarnation, 0)..(incarnation + 1, 0)).next_back().map(|&(_, count)| count);

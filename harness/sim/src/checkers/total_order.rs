@@ -31,7 +31,7 @@ impl TotalOrder {
 
     /// A node starts with this incarnation number.
     pub(crate) fn started(&mut self, node: NodeIx, incarnation: u32) {
-        let restarts = self.evs.life(NodeId(self.id(node)));
+        let restarts = self.evs.incarnation(NodeId(self.id(node)));
         self.incarnations.insert((self.id(node), incarnation), restarts);
         self.evs.starts_outside(NodeId(self.id(node)));
     }
@@ -61,18 +61,18 @@ impl TotalOrder {
 
     fn token(&self, node: u32, incarnation: u32, count: u32) -> Token {
         let incarnation = self.incarnations.get(&(node, incarnation)).copied().unwrap_or(u32::MAX);
-        Token { node: NodeId(node), life: incarnation, count }
+        Token { node: NodeId(node), incarnation, count }
     }
 
     /// Takes what a node has submitted or seen.
     pub(crate) fn observe(&mut self, node: NodeIx, order: &Order) -> Result<(), Violation> {
         let at = NodeId(self.id(node));
         match *order {
-            Order::Submitted { life: incarnation, count } => {
+            Order::Submitted { incarnation, count } => {
                 let token = self.token(at.0, incarnation, count);
                 self.evs.observe(at, Event::Submitted(token))
             }
-            Order::Delivered { from, life: incarnation, count, ring, seq, safe } => {
+            Order::Delivered { from, incarnation, count, ring, seq, safe } => {
                 let token = self.token(from, incarnation, count);
                 let seq = seq.wrapping_sub(self.first_sequence);
                 self.evs.observe(at, Event::Delivered { token, from: NodeId(from), ring, seq, safe })

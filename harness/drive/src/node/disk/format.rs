@@ -220,7 +220,7 @@ mod tests {
     fn directory() -> (TempDir, Disk) {
         let folder = tempfile::tempdir().unwrap();
         let mut disk = Disk::open(folder.path()).unwrap();
-        disk.begin_life().unwrap();
+        disk.next_incarnation().unwrap();
         disk.carry_out(&Persist::Write { name: "ringid".into(), content: "72\n".into() }).unwrap();
         (folder, disk)
     }
@@ -261,7 +261,7 @@ mod tests {
                 steps[..done].iter().for_each(|step| step(Format(1), folder.path()).unwrap());
                 std::assert_matches!(Disk::open(folder.path()), Err(DiskError::InUse(_)), "{confirmed} {done}");
                 drop(disk);
-                let lives: u32 = fs::read_to_string(folder.path().join("lives")).unwrap().trim().parse().unwrap();
+                let incarnation: u32 = fs::read_to_string(folder.path().join("lives")).unwrap().trim().parse().unwrap();
                 let expected = if opens_for_first_release(folder.path()) { 1 } else { 2 };
                 let files = names(folder.path()).into_iter().filter(|name| folder.path().join(name).is_file());
                 if expected == 1 {
@@ -273,7 +273,7 @@ mod tests {
                     (expected, 72),
                     "{confirmed} {done}"
                 );
-                assert_eq!(disk.begin_life().unwrap(), lives + 1);
+                assert_eq!(disk.next_incarnation().unwrap(), incarnation + 1);
                 // Repeats the steps that were interrupted.
                 confirmation("2").iter().for_each(|step| disk.carry_out(step).unwrap());
                 assert_eq!(disk.format(), 2);

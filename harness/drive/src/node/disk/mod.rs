@@ -235,8 +235,7 @@ impl Disk {
     ///
     /// # Errors
     /// The number cannot be made durable for another reason.
-    #[doc(alias = "incarnation")]
-    pub fn begin_life(&mut self) -> Result<u32, DiskError> {
+    pub fn next_incarnation(&mut self) -> Result<u32, DiskError> {
         let text = fs::read_to_string(self.path.join(INCARNATION_FILE)).unwrap_or_default();
         let incarnation =
             text.trim().parse::<u32>().map_or_else(|_| first_incarnation(), |last| last.saturating_add(1));
@@ -430,12 +429,12 @@ mod tests {
     fn incarnations_are_counted_apart_from_the_state() {
         let folder = tempfile::tempdir().unwrap();
         let mut disk = Disk::open(folder.path()).unwrap();
-        let first = disk.begin_life().unwrap();
+        let first = disk.next_incarnation().unwrap();
         assert!(first > 1_700_000_000, "later than all starts before the directory was erased");
-        assert_eq!(disk.begin_life().unwrap(), first + 1);
+        assert_eq!(disk.next_incarnation().unwrap(), first + 1);
         drop(disk);
         let mut disk = Disk::open(folder.path()).unwrap();
-        assert_eq!(disk.begin_life().unwrap(), first + 2);
+        assert_eq!(disk.next_incarnation().unwrap(), first + 2);
         assert_eq!(disk.stored().unwrap().ring_sequence(), 0);
     }
 
@@ -443,13 +442,13 @@ mod tests {
     fn the_clean_exit_marker_lasts_until_the_next_start() {
         let folder = tempfile::tempdir().unwrap();
         let mut disk = Disk::open(folder.path()).unwrap();
-        disk.begin_life().unwrap();
+        disk.next_incarnation().unwrap();
         assert!(!disk.was_left());
         disk.carry_out(&Disk::clean_exit_marker()).unwrap();
         drop(disk);
         let mut disk = Disk::open(folder.path()).unwrap();
         assert!(disk.was_left());
-        disk.begin_life().unwrap();
+        disk.next_incarnation().unwrap();
         assert!(!disk.was_left());
     }
 

@@ -99,8 +99,7 @@ pub struct Restored {
     /// The sequence number of the last ring.
     pub ring_sequence: Number,
     /// The incarnation number.
-    #[doc(alias = "incarnation")]
-    pub lives: Number,
+    pub incarnation: Number,
     /// The highest number of expected votes.
     pub expected_votes: Number,
 }
@@ -275,12 +274,12 @@ fn put(disk: &Disk, about: About) -> Result<Restored, RestoreError> {
         configuration: fs::read(directory.join(CIB)).ok().and_then(|content| version(&content)),
         format: (!present.is_empty()).then_some(disk.format.0),
         ring_sequence: onward(RING, rings, u64::MAX >> 1),
-        lives: onward(INCARNATION_FILE, first_incarnation().into(), u64::from(u32::MAX - 1)),
+        incarnation: onward(INCARNATION_FILE, first_incarnation().into(), u64::from(u32::MAX - 1)),
         expected_votes: Number { saved: votes.0, found: votes.1, kept: votes.0.max(votes.1.unwrap_or(0)) },
         about,
     };
     for (name, number) in
-        [(RING, restored.ring_sequence), (INCARNATION_FILE, restored.lives), (VOTES, restored.expected_votes)]
+        [(RING, restored.ring_sequence), (INCARNATION_FILE, restored.incarnation), (VOTES, restored.expected_votes)]
     {
         if number.kept > 0 {
             write(&unpacked.join(name), &format!("{}\n", number.kept)).map_err(failed)?;

@@ -202,10 +202,10 @@ impl Counts {
     }
 
     fn follow_quorum(&mut self, entry: &Entry) {
-        let counted = self.count_without_quorum(entry.life, entry.up);
+        let counted = self.count_without_quorum(entry.incarnation, entry.up);
         let age = u64::try_from(jiff::Timestamp::now().as_millisecond() - entry.time).unwrap_or(0);
         let clock = (Instant::now(), entry.up.saturating_add(age));
-        self.without_quorum = (!entry.quorate).then_some(Inquorate { incarnation: entry.life, counted, clock });
+        self.without_quorum = (!entry.quorate).then_some(Inquorate { incarnation: entry.incarnation, counted, clock });
     }
 
     fn count(&mut self, entry: &Entry) {
@@ -349,7 +349,7 @@ mod tests {
         counts.take(&[], true);
         let mut after = |incarnation, up, age, quorate| {
             let mut entry = Entry::new("n1", Kind::Quorum, "");
-            (entry.life, entry.up, entry.time, entry.quorate) = (incarnation, up, entry.time - age, quorate);
+            (entry.incarnation, entry.up, entry.time, entry.quorate) = (incarnation, up, entry.time - age, quorate);
             counts.take(&[entry], quorate);
             (counts.totals[WITHOUT_QUORUM][""] / 60.0).round()
         };

@@ -84,16 +84,16 @@ impl World {
     }
 
     pub(crate) fn submit_with(&mut self, i: usize, size: usize, guarantee: Guarantee) -> bool {
-        let life = self.evs.life(id(i));
+        let incarnation = self.evs.incarnation(id(i));
         let m = &mut self.machines[i];
         if self.net.is_paused(i) {
             return false;
         }
         let Some(ring) = &mut m.ring else { return false };
-        let token = Token { node: id(i), life, count: m.submitted };
+        let token = Token { node: id(i), incarnation, count: m.submitted };
         let mut head = [0u8; 16];
         head[2..6].copy_from_slice(&token.node.0.to_le_bytes());
-        head[6..10].copy_from_slice(&token.life.to_le_bytes());
+        head[6..10].copy_from_slice(&token.incarnation.to_le_bytes());
         head[10..14].copy_from_slice(&token.count.to_le_bytes());
         head[14] = guarantee as u8;
         let body: Vec<u8> = pattern(token.count).iter().copied().cycle().take(size).collect();
@@ -119,7 +119,7 @@ impl World {
             return; // the message to nobody that precedes a restart
         }
         let word = |at: usize| u32::from_le_bytes(m.payload[at..at + 4].try_into().unwrap());
-        let token = Token { node: NodeId(word(2)), life: word(6), count: word(10) };
+        let token = Token { node: NodeId(word(2)), incarnation: word(6), count: word(10) };
         let pattern = pattern(token.count);
         let intact = m.payload[16..].chunks(pattern.len()).all(|part| *part == pattern[..part.len()]);
         if !intact {
