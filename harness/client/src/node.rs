@@ -160,7 +160,7 @@ impl NodeClient {
         let mut client = Client::reach(&self.socket).map_err(nobody)?;
         // A simulation has its own timeout, in virtual time.
         if clock::calendar().is_none() {
-            client.set_patience(self.timeout).map_err(ClientError::Connection)?;
+            client.set_timeout(self.timeout).map_err(ClientError::Connection)?;
         }
         Ok(client)
     }

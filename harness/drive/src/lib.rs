@@ -64,7 +64,7 @@ cfg_select! {
         #[doc(hidden)]
         pub mod supervisor;
 
-        pub use member::control_handler as desk;
+        pub use member::control_handler;
         pub use node::Embedded;
         pub use os::watchdog;
         pub use release::Outdated;

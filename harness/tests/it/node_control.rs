@@ -4,7 +4,7 @@ use cib_core::cib::{Operation, Request as CibRequest};
 use cib_core::xml::Document;
 use harness::drive::cluster::{Answer as ClusterAnswer, Request as Ask};
 use harness::drive::control::{Answer, Client, Event, MapName, Request, TypedValue};
-use harness::drive::desk::Desk;
+use harness::drive::control_handler::ControlHandler;
 use harness::drive::node::{Adapters, Clock, Disk, DriveError, Listener, OnReset, drive};
 use harness::drive::transport::{Transport, host_called};
 use harness::node::{Node, NodeConfig, empty_cib};
@@ -46,7 +46,7 @@ impl Running {
 
     fn client(&self) -> Client {
         let mut client = Client::connect(&self.socket()).unwrap();
-        client.set_patience(Duration::from_secs(30)).unwrap();
+        client.set_timeout(Duration::from_secs(30)).unwrap();
         client
     }
 
@@ -119,7 +119,7 @@ fn run(folder: &Path) -> Result<(), DriveError> {
             transport,
             disk,
             places,
-            desk: Desk::new(config),
+            control_handler: ControlHandler::new(config),
             control: Some(Listener::open(folder.join("socket")).unwrap()),
             remote_key: None,
             log: Box::new(|line| println!("{line}")),
@@ -228,7 +228,7 @@ fn as_nobody(socket: &Path, asks: Vec<Request>) -> Vec<Answer> {
         rustix::thread::set_thread_res_gid(gid, gid, gid).unwrap();
         rustix::thread::set_thread_res_uid(uid, uid, uid).unwrap();
         let mut client = Client::connect(&socket).unwrap();
-        client.set_patience(Duration::from_secs(30)).unwrap();
+        client.set_timeout(Duration::from_secs(30)).unwrap();
         asks.into_iter().map(|ask| client.ask(ask).unwrap()).collect()
     };
     // Only this thread changes its user, and it ends afterwards.
@@ -382,10 +382,10 @@ fn what_tools_accept_for_attributes_takes_effect() {
         tool(line);
         // The attribute manager has forgotten it, too, and does not write it again.
         let ask = Ask::Attributes { name: Some("standby".into()), node: None };
-        wait(
-            line,
-            || matches!(running.ask(ask.clone()), ClusterAnswer::Attributes(rows) if rows.iter().all(|row| row.value.is_none())),
-        );
+        wait(line, || match running.ask(ask.clone()) {
+            ClusterAnswer::Attributes(rows) => rows.iter().all(|row| row.value.is_none()),
+            _ => false,
+        });
         assert!(tool("crm_mon -1").contains("only: standby"));
     }
     running.leave().unwrap();

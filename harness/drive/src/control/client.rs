@@ -72,8 +72,7 @@ impl Client {
     ///
     /// # Errors
     /// If the system refuses.
-    #[doc(alias = "set_timeout")]
-    pub fn set_patience(&mut self, timeout: Duration) -> io::Result<()> {
+    pub fn set_timeout(&mut self, timeout: Duration) -> io::Result<()> {
         self.stream.get_ref().set_read_timeout(Some(timeout))
     }
 
@@ -107,8 +106,8 @@ impl Client {
         if let admin::Request::Fetch { path: Some(path) } | admin::Request::Put { path, .. } = &request {
             line::check_path(path)?;
         }
-        match self.inquire(Question::Errand { nodes: nodes.to_vec(), errand: request })? {
-            Reply::Errand(responses) => Ok(Some(responses)),
+        match self.inquire(Question::Admin { nodes: nodes.to_vec(), request })? {
+            Reply::Admin(responses) => Ok(Some(responses)),
             _ => Ok(None),
         }
     }

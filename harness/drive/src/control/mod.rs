@@ -29,9 +29,10 @@
 //!
 //! 1. Give [`Question`] a variant with all that it needs, and [`Reply`] one for the answer. Structs in them are
 //!    `#[non_exhaustive]`.
-//! 2. Answer it in `drive::node::answers` if only a whole node can, or in [`Desk::reply`](crate::desk::Desk::reply) if
-//!    every member of a ring can. Check there that the user has the right to ask. Drivers that do not know it refuse it
-//!    by default; a remote host passes it on to its node.
+//! 2. Answer it in `drive::node::answers` if only a whole node can, or in
+//!    [`ControlHandler::reply`](crate::control_handler::ControlHandler::reply) if every member of a ring can. Check
+//!    there that the user has the right to ask. Drivers that do not know it refuse it by default; a remote host passes
+//!    it on to its node.
 //! 3. Add its lines to `later.txt`; a test compares them.
 //! 4. A request that has been released keeps its name and meaning forever. It may get new fields with
 //!    `#[serde(default)]`. Nodes of older releases ignore them; if they must not, make it a new request.

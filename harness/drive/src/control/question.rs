@@ -29,12 +29,13 @@ pub enum Question {
         without: Vec<String>,
     },
     /// An admin RPC, as [`Client::admin`](super::Client::admin) sends it. Only for root on a member.
-    #[doc(alias = "admin RPC")]
-    Errand {
+    #[serde(rename = "errand")]
+    Admin {
         /// The members by name; all if there are none.
         nodes: Vec<String>,
         /// What to do.
-        errand: admin::Request,
+        #[serde(rename = "errand")]
+        request: admin::Request,
     },
     /// One part of the journal or of other records of a node. Only for users who may see the whole configuration.
     Record {
@@ -83,8 +84,9 @@ pub enum Reply {
     /// The reply to [`Question::Upgrade`], and to [`Question::ConfirmUpgrade`] when the cluster has been asked to
     /// confirm.
     Upgrade(Status),
-    /// The reply to [`Question::Errand`].
-    Errand(admin::Responses),
+    /// The reply to [`Question::Admin`].
+    #[serde(rename = "errand")]
+    Admin(admin::Responses),
     /// The reply to [`Question::Record`].
     Record(RecordPart),
     /// The reply to [`Question::SetPrivateAttribute`] and [`Question::ChangeAttributes`]: the change is on its way to

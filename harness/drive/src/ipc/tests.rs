@@ -3,7 +3,7 @@
 use super::connection::LIMIT;
 use super::rings::MARK;
 use super::*;
-use crate::desk::Desk;
+use crate::control_handler::ControlHandler;
 use std::fs::{File, OpenOptions};
 use std::io::{ErrorKind, Read, Write};
 use std::os::unix::fs::FileExt;
@@ -19,7 +19,7 @@ const CONNECTIONS: usize = 4;
 
 struct Node {
     member: Member,
-    desk: Desk,
+    handler: ControlHandler,
     sockets: Sockets,
     now: Duration,
     /// Whether the token gets back to the member.
@@ -54,8 +54,8 @@ impl Node {
         let member = Member::new(ring, Identity::new(NodeId(1), 1), now).unwrap();
         let sockets =
             Sockets::at(Server::new(), Service::ALL.into_iter(), Settings { backlog, ..settings(&memory) }).unwrap();
-        let (desk, log) = (Desk::new(config), String::new());
-        let mut node = Node { member, desk, sockets, now, turning: true, datagrams: Vec::new(), log, memory };
+        let (handler, log) = (ControlHandler::new(config), String::new());
+        let mut node = Node { member, handler, sockets, now, turning: true, datagrams: Vec::new(), log, memory };
         let mut first = None;
         node.until(|node| {
             first = first.take().or_else(|| node.connect().ok());
@@ -76,7 +76,7 @@ impl Node {
                 }
             }
             if work {
-                self.sockets.work(self.now, &mut self.member, &mut self.desk);
+                self.sockets.work(self.now, &mut self.member, &mut self.handler);
             }
         }
         self.log.extend(self.sockets.send().into_iter().map(|line| line.text));

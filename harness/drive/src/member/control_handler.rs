@@ -20,8 +20,7 @@ use crate::control::{
 const KILL_REASON: &str = "Killed by corosync-cfgtool";
 
 /// The control request handler of a ring member.
-#[doc(alias = "control request handler")]
-pub struct Desk {
+pub struct ControlHandler {
     config: Config,
     map: Cmap,
     /// Counters as they were when a tool reset them.
@@ -76,7 +75,7 @@ fn answer(result: Result<(), CsError>) -> Answer {
     }
 }
 
-impl Desk {
+impl ControlHandler {
     /// The handler of a node with this configuration.
     pub fn new(config: Config) -> Self {
         let mut map = config.view();
@@ -88,7 +87,7 @@ impl Desk {
                 map.take_changes();
             }
         }
-        Desk {
+        ControlHandler {
             config,
             map,
             reset: Cmap::default(),
@@ -188,7 +187,7 @@ impl Desk {
         member.with_votes(|votes| votes.reconfigure(&section, roster));
     }
 
-    /// Answers a question of a tool, if a ring member can. [`events`](Desk::events) has what it changes.
+    /// Answers a question of a tool, if a ring member can. [`events`](ControlHandler::events) has what it changes.
     pub fn reply(&mut self, now: Duration, member: &mut Member, question: Question) -> Reply {
         match question {
             Question::Request(request) => Reply::Answer(self.answer(now, member, request)),
@@ -197,7 +196,7 @@ impl Desk {
         }
     }
 
-    /// Answers a request. [`events`](Desk::events) has what it changes.
+    /// Answers a request. [`events`](ControlHandler::events) has what it changes.
     pub fn answer(&mut self, now: Duration, member: &mut Member, request: Request) -> Answer {
         let votes = |result: Option<Result<(), CsError>>| answer(result.unwrap_or(Err(CsError::NotSupported)));
         match request {
@@ -406,7 +405,7 @@ impl Desk {
     }
 }
 
-impl KeyStore for Desk {
+impl KeyStore for ControlHandler {
     fn config(&self) -> &Config {
         &self.config
     }
@@ -476,48 +475,48 @@ mod tests {
         Config::read(&text, Mode::Strict, &Host::new("n1", [])).unwrap()
     }
 
-    fn node() -> (Desk, Member) {
+    fn node() -> (ControlHandler, Member) {
         let config = config("", 2);
         let options = Options::at_start(&config.quorum, Roster::of(&config), 0, &mut Vec::new()).unwrap();
         let member_config = totem_core::member::Config::of(&config, Some(options));
         let mut member = Member::new(member_config, Identity::new(NodeId(1), 7), Duration::ZERO).unwrap();
-        let mut desk = Desk::new(config);
+        let mut handler = ControlHandler::new(config);
         while let Some(output) = member.poll_output() {
-            desk.note(&output);
+            handler.note(&output);
         }
-        (desk, member)
+        (handler, member)
     }
 
     #[test]
     fn keys_of_configuration_and_run_time() {
-        let (mut desk, mut member) = node();
-        let get = |desk: &mut Desk, member: &mut Member, key: &str| {
+        let (mut handler, mut member) = node();
+        let get = |handler: &mut ControlHandler, member: &mut Member, key: &str| {
             let request = Request::Get { map: MapName::Icmap, keys: vec![key.into()] };
-            match desk.answer(Duration::ZERO, member, request) {
+            match handler.answer(Duration::ZERO, member, request) {
                 Answer::Keys(found) => found.first().map(|(_, v)| v.value.clone()),
                 other => panic!("{other:?}"),
             }
         };
-        assert_eq!(get(&mut desk, &mut member, "runtime.config.totem.token").as_deref(), Some("3000"));
-        assert_eq!(get(&mut desk, &mut member, "runtime.votequorum.this_node_id").as_deref(), Some("1"));
+        assert_eq!(get(&mut handler, &mut member, "runtime.config.totem.token").as_deref(), Some("3000"));
+        assert_eq!(get(&mut handler, &mut member, "runtime.votequorum.this_node_id").as_deref(), Some("1"));
         let value = TypedValue { kind: "u32".into(), value: "3".into() };
         let set = |key: &str| Request::Set { key: key.into(), value: value.clone() };
-        assert_eq!(desk.answer(Duration::ZERO, &mut member, set("totem.version")), Answer::Error(11));
-        assert_eq!(desk.answer(Duration::ZERO, &mut member, set("my.key")), Answer::Ok);
-        assert_eq!(desk.events().len(), 1);
-        assert_eq!(get(&mut desk, &mut member, "my.key").as_deref(), Some("3"));
-        assert_eq!(get(&mut desk, &mut member, "nosuch"), None);
-        assert_eq!(desk.answer(Duration::ZERO, &mut member, set("quorum.wait_for_all")), Answer::Error(11));
+        assert_eq!(handler.answer(Duration::ZERO, &mut member, set("totem.version")), Answer::Error(11));
+        assert_eq!(handler.answer(Duration::ZERO, &mut member, set("my.key")), Answer::Ok);
+        assert_eq!(handler.events().len(), 1);
+        assert_eq!(get(&mut handler, &mut member, "my.key").as_deref(), Some("3"));
+        assert_eq!(get(&mut handler, &mut member, "nosuch"), None);
+        assert_eq!(handler.answer(Duration::ZERO, &mut member, set("quorum.wait_for_all")), Answer::Error(11));
     }
 
     #[test]
     fn a_configuration_that_is_read_again_counts_at_once() {
-        let (mut desk, mut member) = node();
+        let (mut handler, mut member) = node();
         let new = config("token: 10000\n", 3);
         crate::keys::apply(&mut member, Duration::ZERO, &new, None).unwrap();
-        desk.replace_config(new);
+        handler.replace_config(new);
         let keys = vec!["runtime.config.totem.token".into()];
-        let told = desk.answer(Duration::ZERO, &mut member, Request::Get { map: MapName::Icmap, keys });
+        let told = handler.answer(Duration::ZERO, &mut member, Request::Get { map: MapName::Icmap, keys });
         let Answer::Keys(told) = told else { panic!("{told:?}") };
         assert_eq!(told[0].1.value, "10650", "with the share of the third node");
         assert_eq!(member.config().ring.timers.token, Duration::from_millis(10650));
@@ -526,8 +525,8 @@ mod tests {
 
     #[test]
     fn errors_have_the_codes_of_corosync() {
-        let (mut desk, mut member) = node();
-        let mut ask = |request| desk.answer(Duration::ZERO, &mut member, request);
+        let (mut handler, mut member) = node();
+        let mut ask = |request| handler.answer(Duration::ZERO, &mut member, request);
         assert_eq!(ask(Request::Kill { node: 9 }), Answer::Error(12));
         assert_eq!(ask(Request::SetVotes { node: 9, votes: 1 }), Answer::Error(17));
         assert_eq!(ask(Request::UnregisterDevice), Answer::Error(12));

@@ -1,8 +1,8 @@
 //! The loop that serves a ring member on real sockets.
 //!
-//! An [iteration](fn@turn) waits for datagrams, timers and the descriptors of the [`Driver`], gives the member what has
-//! come, and [carries out](carry_out) what it answers. A member alone, a whole node and a member of a fleet differ only
-//! in their `Driver`.
+//! An [iteration](fn@iterate) waits for datagrams, timers and the descriptors of the [`Driver`], gives the member what
+//! has come, and [carries out](carry_out) what it answers. A member alone, a whole node and a member of a fleet differ
+//! only in their `Driver`.
 //!
 //! If the token is late, the others declare the member lost. So a driver's methods do not wait.
 
@@ -92,10 +92,10 @@ pub trait Driver {
 /// Serves a member until its driver ends the loop.
 ///
 /// # Errors
-/// As [`turn()`].
+/// As [`iterate()`].
 pub fn run(driver: &mut impl Driver, transport: &mut Transport) -> Result<(), RingError> {
     carry_out(driver, transport)?;
-    while turn(driver, transport)?.is_continue() {}
+    while iterate(driver, transport)?.is_continue() {}
     Ok(())
 }
 
@@ -103,7 +103,7 @@ pub fn run(driver: &mut impl Driver, transport: &mut Transport) -> Result<(), Ri
 ///
 /// # Errors
 /// If the sockets cannot be read any more, or a ring sequence cannot be stored.
-pub fn turn(driver: &mut impl Driver, transport: &mut Transport) -> Result<ControlFlow<()>, RingError> {
+pub fn iterate(driver: &mut impl Driver, transport: &mut Transport) -> Result<ControlFlow<()>, RingError> {
     match wait(driver, transport)? {
         ControlFlow::Break(()) => carry_out(driver, transport).map(ControlFlow::Break),
         ControlFlow::Continue(woken) => finish(driver, transport, woken).map(ControlFlow::Continue),
@@ -135,7 +135,7 @@ pub fn wait(driver: &mut impl Driver, transport: &mut Transport) -> Result<Contr
 /// The second half: the member gets what has come, and its answers are carried out.
 ///
 /// # Errors
-/// As [`turn()`].
+/// As [`iterate()`].
 pub fn finish(driver: &mut impl Driver, transport: &mut Transport, woken: Woken) -> Result<(), RingError> {
     let Woken { attention, ready } = woken;
     // One of the datagrams that wait may be the token: it takes along what is there when it comes.

@@ -138,7 +138,7 @@ impl RingDriver {
         keys::phase(&mut self.member, self.origin.elapsed(), by, said);
     }
 
-    /// The member. The next [`turn`](RingDriver::turn) carries out what a call to it causes.
+    /// The member. The next [`poll`](RingDriver::poll) carries out what a call to it causes.
     pub fn member(&mut self) -> &mut Member {
         &mut self.member
     }
@@ -158,8 +158,7 @@ impl RingDriver {
     ///
     /// # Errors
     /// If waiting fails or the ring sequence cannot be written.
-    #[doc(alias = "poll")]
-    pub fn turn(
+    pub fn poll(
         &mut self,
         wait: Option<Duration>,
         others: &[BorrowedFd<'_>],
@@ -168,16 +167,16 @@ impl RingDriver {
         let until = wait.and_then(|wait| self.now().checked_add(wait));
         let (mut caller, transport) = self.caller(until, others, tell);
         caller.carry_out(transport)?;
-        event_loop::turn(&mut caller, transport).map(|_| caller.ready)
+        event_loop::iterate(&mut caller, transport).map(|_| caller.ready)
     }
 
-    /// An [iteration](Self::turn) with this `attention`. While iterations only pass an idle token on, more follow for a
+    /// An [iteration](Self::poll) with this `attention`. While iterations only pass an idle token on, more follow for a
     /// millisecond, which spares the caller its own work between them.
     ///
     /// # Errors
-    /// As `turn`.
+    /// As `poll`.
     #[doc(hidden)]
-    pub fn turns(
+    pub fn poll_while_idle(
         &mut self,
         attention: Attention,
         wait: Duration,
@@ -189,7 +188,7 @@ impl RingDriver {
         let (mut caller, transport) = self.caller(now.checked_add(wait), others, tell);
         caller.attention = attention;
         caller.carry_out(transport)?;
-        while event_loop::turn(&mut caller, transport)?.is_continue()
+        while event_loop::iterate(&mut caller, transport)?.is_continue()
             && is_idle
             && !caller.has_events
             && caller.origin.elapsed() < now + wait.min(UNEVENTFUL)
@@ -220,7 +219,7 @@ impl RingDriver {
     /// Leaves the ring, so that the others need not wait for a timeout.
     ///
     /// # Errors
-    /// As [`turn`](RingDriver::turn).
+    /// As [`poll`](RingDriver::poll).
     pub fn shutdown(&mut self, tell: &mut impl FnMut(Output)) -> Result<(), RingError> {
         self.member.shutdown(self.origin.elapsed());
         self.carry_out(tell)

@@ -146,7 +146,7 @@ mod tests {
             if ring.state == totem_core::ring::State::Operational && ring.ring.seq < RESERVED_SEQUENCES {
                 driver.member().handle_interface_up(now);
             }
-            driver.turn(Some(Duration::from_millis(1)), &[], &mut drop).unwrap();
+            driver.poll(Some(Duration::from_millis(1)), &[], &mut drop).unwrap();
         }
         let used = driver.member().status().ring.ring.seq;
         assert!(store.load().unwrap() > used);

@@ -3,7 +3,7 @@
 use super::host_questions::{self, Verdict};
 use super::ring_loop::{Command, Ring};
 use super::workers::Workers;
-use super::{Shelf, ToolRequest};
+use super::{RecordPaths, ToolRequest};
 use crate::cluster::{Answer, AttributeRow, FencingRow, NodeReport, Request};
 use crate::control::{About, Question, Reply, Request::Cluster, TRY_AGAIN, line::refusal};
 use cib_core::cib::Request as CibRequest;
@@ -29,7 +29,7 @@ const SIMULATED: &str = "a simulated node cannot answer this";
 pub(super) struct Parts<'d> {
     pub(super) ring: &'d Ring,
     pub(super) workers: &'d mut Workers,
-    pub(super) paths: &'d Shelf,
+    pub(super) paths: &'d RecordPaths,
 }
 
 /// Answers tools, and keeps those that wait for a result.

@@ -1,7 +1,7 @@
 //! A whole cluster node inside a program. Its agents may be written in Rust, and its future is `Send`.
 
 use super::{Adapters, Beside, Clock, Disk, DiskError, DriveError, Listener, OnReset, drive_supervised};
-use crate::desk::Desk;
+use crate::control_handler::ControlHandler;
 use crate::priority;
 use crate::ring::RingError;
 use crate::supervisor::{Record, Supervision};
@@ -102,7 +102,7 @@ pub struct Embedded {
     disk: Disk,
     /// What earlier processes have left running since the machine booted.
     record: Record,
-    desk: Desk,
+    control_handler: ControlHandler,
     agents: Registry,
     places: Places,
     control: Option<Listener>,
@@ -136,7 +136,7 @@ impl Embedded {
         config.process_id = std::process::id();
         config.seed = random()?.iter().take(8).fold(0, |seed, byte| seed << 8 | u64::from(*byte));
         config.initial_cib.get_or_insert_with(|| harness_node::empty_cib().write());
-        let desk = Desk::new(config.totem.clone());
+        let control_handler = ControlHandler::new(config.totem.clone());
         let node = Node::new(config, disk.stored()?, clock.now())?;
         Ok(Embedded {
             node,
@@ -144,7 +144,7 @@ impl Embedded {
             transport,
             disk,
             record,
-            desk,
+            control_handler,
             agents: Registry::default(),
             places: Places::default(),
             control: None,
@@ -223,7 +223,7 @@ impl Embedded {
             transport: self.transport,
             disk: self.disk,
             places: self.places,
-            desk: self.desk,
+            control_handler: self.control_handler,
             control: self.control,
             remote_key: None,
             log: self.log,

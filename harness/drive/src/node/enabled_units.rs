@@ -53,7 +53,7 @@ impl EnabledUnits {
 impl Driver<'_> {
     pub(super) fn look_for_enabled_units(&mut self) {
         let (now, (admin_epoch, epoch, _), units) = (self.clock.now(), self.node.cib_version(), &mut self.units);
-        let Some(source) = &mut self.beside.shelf.units else { return };
+        let Some(source) = &mut self.beside.record_paths.units else { return };
         let hosts = self.node.enabled_units_of_hosts();
         if units.due.take_if(|due| *due <= now).is_some() || !Arc::ptr_eq(hosts, &source.hosts) {
             (units.epochs, source.hosts) = (None, hosts.clone());

@@ -44,7 +44,7 @@ pub use {
     device::DeviceSlot,
     disk::secrets::Eraser,
     journal::Journal,
-    records::{InputRow, Shelf},
+    records::{InputRow, RecordPaths},
     reloads::{Reader, Reread as Rereading},
     responder::Responder,
     scheduler_inputs::Inputs,
@@ -53,7 +53,7 @@ pub use {
 
 use crate::calendar::Calendar;
 use crate::control::Reply;
-use crate::desk::Desk;
+use crate::control_handler::ControlHandler;
 use crate::notify::Manager;
 use crate::remote::{Connections, Key};
 use crate::supervisor::{Feeding, Sbd, Supervision, notices};
@@ -156,7 +156,7 @@ pub struct Adapters {
     /// Where the node's agents are.
     pub places: Places,
     /// Answers tools of the ring.
-    pub desk: Desk,
+    pub control_handler: ControlHandler,
     /// Where tools connect, if anywhere.
     pub control: Option<Listener>,
     /// The secret that it shares with remote hosts; without it none can be connected.
@@ -193,7 +193,7 @@ pub struct Beside {
     /// Writes the journal.
     pub journal: Option<Journal>,
     /// Files that other nodes and tools may read.
-    pub shelf: Shelf,
+    pub record_paths: RecordPaths,
     /// The service manager that has started the node.
     pub manager: Option<Manager>,
     /// Tells of each SIGHUP, which asks for the same as `corosync-cfgtool -R`.
@@ -333,23 +333,31 @@ impl<'g> Driver<'g> {
                 }
                 Output::Member(said) => {
                     // The first keys of the votes are among these, and the ring's loop does not see them.
-                    io.desk.note(&said);
+                    io.control_handler.note(&said);
                     first.push(EventOr::Output(Output::Member(said)));
                 }
                 other => first.push(EventOr::Output(other)),
             }
         }
         io.transport.flush();
-        io.desk.fix_votes();
+        io.control_handler.fix_votes();
         let directory = io.disk.path().display().to_string();
-        beside.shelf.eraser = Some(io.disk.erase_secrets(beside.shelf.inputs.clone()).map_err(DriveError::Sockets)?);
+        beside.record_paths.eraser =
+            Some(io.disk.erase_secrets(beside.record_paths.inputs.clone()).map_err(DriveError::Sockets)?);
         let (member, services) = node.into_parts();
         let agents = io.control.as_ref().map_or_else(|| io.disk.path().join("agents"), Listener::agents_directory);
         let control_server = ControlServer::open(io.control).map_err(DriveError::Sockets)?;
-        let (notices, config) = (io.transport.divert(notices::PREFIX), io.desk.config().clone());
-        let ring =
-            Ring::start(member, io.clock, io.transport, io.desk, control_server.events(), beside.local_sockets).await;
-        beside.shelf.units = Some(enabled_units::UnitSource::new(services.name(), &io.places));
+        let (notices, config) = (io.transport.divert(notices::PREFIX), io.control_handler.config().clone());
+        let ring = Ring::start(
+            member,
+            io.clock,
+            io.transport,
+            io.control_handler,
+            control_server.events(),
+            beside.local_sockets,
+        )
+        .await;
+        beside.record_paths.units = Some(enabled_units::UnitSource::new(services.name(), &io.places));
         let (mut runner, ends) = Runner::new(io.places);
         runner.record_in(agents);
         let processes = runner.report_processes();
@@ -476,7 +484,7 @@ impl<'g> Driver<'g> {
             self.watch_sbd();
             self.follow_units();
             if let Some(manager) = &mut self.beside.manager {
-                manager.turn(self.clock.now(), self.ring.iterations());
+                manager.tick(self.clock.now(), self.ring.iterations());
             }
         }
         self.sign_off_from_sbd().await;
@@ -565,7 +573,9 @@ impl<'g> Driver<'g> {
                 ServicesOutput::Node(output) => self.carry_out(output),
                 ServicesOutput::Work(work) => self.workers.work(work),
                 ServicesOutput::News(news) => self.record(|recorder, moment| recorder.news(moment, &news)),
-                ServicesOutput::ReadRecord(wanted) => self.reading.read(&self.beside.shelf, &mut self.workers, wanted),
+                ServicesOutput::ReadRecord(wanted) => {
+                    self.reading.read(&self.beside.record_paths, &mut self.workers, wanted)
+                }
                 ServicesOutput::Write(steps) => self.disk.write(steps),
                 _ => debug_assert!(false, "an output of the services is not carried out"),
             }
@@ -651,7 +661,7 @@ impl<'g> Driver<'g> {
     fn written(&mut self, written: Written) {
         match written {
             Written::Stored => {
-                self.beside.shelf.eraser.iter().for_each(Eraser::wake);
+                self.beside.record_paths.eraser.iter().for_each(Eraser::wake);
                 if let Some(sequence) = self.feed(|node, now| node.handle_stored(now)) {
                     self.ring.send(Command::Stored(sequence));
                 }
@@ -674,7 +684,7 @@ impl<'g> Driver<'g> {
         let local = |ask| self.intercept_reload(ask).and_then(|ask| self.intercept_admin(ask));
         let Some(ask) = (if ask.host.is_some() { Some(ask) } else { Some(ask).and_then(local) }) else { return };
         let now = self.clock.now();
-        let parts = Parts { ring: &self.ring, workers: &mut self.workers, paths: &self.beside.shelf };
+        let parts = Parts { ring: &self.ring, workers: &mut self.workers, paths: &self.beside.record_paths };
         if let Some(refusal) = self.answers.ask(&mut self.node, Some(parts), now, ask) {
             self.note_event(&NodeEvent::Attention(refusal));
         }

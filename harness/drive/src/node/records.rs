@@ -20,8 +20,7 @@ const TEXT: usize = 6 * LARGEST_PART;
 
 /// The paths of the records that can be read.
 #[derive(Clone, Debug, Default)]
-#[doc(alias = "record paths")]
-pub struct Shelf {
+pub struct RecordPaths {
     /// The journal.
     pub journal: Option<PathBuf>,
     /// Inputs of decisions.
@@ -52,21 +51,21 @@ pub(crate) enum RecordError {
     Read { name: String, error: io::Error },
 }
 
-impl Shelf {
+impl RecordPaths {
     /// Reads the part that a question asks for.
     pub(crate) fn read(&self, question: &RecordQuestion) -> Result<RecordPart, RecordError> {
         let none = |what: &str| Err(RecordError::NotKept(what.to_owned()));
         let found = match (question.name.as_str(), self) {
-            ("events", Shelf { journal: Some(directory), .. }) => events(directory, question),
+            ("events", RecordPaths { journal: Some(directory), .. }) => events(directory, question),
             ("events", _) => return none("journal"),
-            ("inputs", Shelf { inputs: Some(directory), .. }) => inputs(directory, question),
-            ("corosync.conf", Shelf { conf: Some(path), .. }) => text(&configuration(path), question.after),
-            (Eraser::RECORD, Shelf { eraser: Some(eraser), .. }) => text(&eraser.report(), question.after),
-            (harness_node::risks::units::RECORD, Shelf { units: Some(units), .. }) => {
+            ("inputs", RecordPaths { inputs: Some(directory), .. }) => inputs(directory, question),
+            ("corosync.conf", RecordPaths { conf: Some(path), .. }) => text(&configuration(path), question.after),
+            (Eraser::RECORD, RecordPaths { eraser: Some(eraser), .. }) => text(&eraser.report(), question.after),
+            (harness_node::risks::units::RECORD, RecordPaths { units: Some(units), .. }) => {
                 text(&serde_json::to_string(&units.read()).expect("texts"), question.after)
             }
             ("system", _) => text(&system(), question.after),
-            (name, Shelf { inputs: Some(directory), .. }) if is_input(name) => {
+            (name, RecordPaths { inputs: Some(directory), .. }) if is_input(name) => {
                 piece(&directory.join(format!("{name}.bz2")), question.after)
             }
             ("inputs", _) => return none("scheduler inputs"),
@@ -192,7 +191,7 @@ impl Default for Reading {
 
 impl Reading {
     /// Tells a worker to read it. [`next`](Reading::next) has the answer.
-    pub(super) fn read(&self, paths: &Shelf, workers: &mut Workers, wanted: Wanted) {
+    pub(super) fn read(&self, paths: &RecordPaths, workers: &mut Workers, wanted: Wanted) {
         let (paths, give) = (paths.clone(), self.give.clone());
         workers.act(move || {
             let found = paths.read(&wanted.question);
@@ -212,7 +211,7 @@ mod tests {
     use harness_node::journal::{Entry, Kind, Limits, Writer};
 
     /// The content of all parts, and their number.
-    fn all(paths: &Shelf, name: &str) -> (String, usize) {
+    fn all(paths: &RecordPaths, name: &str) -> (String, usize) {
         let (mut text, mut after, mut parts) = (String::new(), Some(0), 0);
         while let Some(place) = after {
             let part = paths.read(&RecordQuestion::new(name).after(place)).unwrap();
@@ -230,7 +229,8 @@ mod tests {
         let mut writer = Writer::open(directory.path(), Limits::new(100_000, 100)).unwrap();
         (0..60).for_each(|_| writer.write(Entry::new("n1", Kind::Engine, &"=".repeat(8_000))));
         drop(writer);
-        let (text, parts) = all(&Shelf { journal: Some(directory.path().to_owned()), ..Shelf::default() }, "events");
+        let (text, parts) =
+            all(&RecordPaths { journal: Some(directory.path().to_owned()), ..RecordPaths::default() }, "events");
         assert!(parts > 1);
         let numbers: Vec<u64> = text.lines().map(|line| Entry::read(line).unwrap().number).collect();
         assert!(numbers.into_iter().eq(1..=60));
@@ -243,7 +243,7 @@ mod tests {
         fs::write(directory.path().join("secret"), "x").unwrap();
         fs::write(directory.path().join("conf"), "totem {\n  key: abc\n  version: 2\n}\n").unwrap();
         let place = |name: &str| Some(directory.path().join(name));
-        let paths = Shelf { inputs: place(""), conf: place("conf"), ..Shelf::default() };
+        let paths = RecordPaths { inputs: place(""), conf: place("conf"), ..RecordPaths::default() };
         let read = |name: &str| paths.read(&RecordQuestion::new(name));
         assert_eq!(read("pe-warn-3").unwrap().content, b"x");
         for name in ["secret", "../secret", "pe-input-../secret", "pe-warn-", "events"] {

@@ -13,7 +13,7 @@ use super::pauses::{Pause, Pauses};
 use super::reloads::ReloadError;
 use super::{Clock, ToolRequest};
 use crate::control::{Event as ToolEvent, Question, Reply};
-use crate::desk::Desk;
+use crate::control_handler::ControlHandler;
 use crate::event_loop::{self, Attention, Driver};
 use crate::ipc::{self, Sockets};
 use crate::queues::{self, Backlog, Ordered, Orders};
@@ -146,7 +146,7 @@ impl Ring {
         member: RingMember,
         clock: Clock,
         mut transport: Transport,
-        desk: Desk,
+        handler: ControlHandler,
         events: broadcast::Sender<ToolEvent>,
         local_sockets: bool,
     ) -> Result<Ring, io::Error> {
@@ -156,18 +156,18 @@ impl Ring {
         let common = shared.clone();
         let (opened, ready) = oneshot::channel();
         let run = move || {
-            priority::of_ring(desk.config());
+            priority::of_ring(handler.config());
             // The device cannot move to another thread, so it is made in this one.
-            let device = match DeviceSlot::open(desk.config()) {
+            let device = match DeviceSlot::open(handler.config()) {
                 Ok(device) => device,
                 Err(error) => return drop(opened.send(Err(error))),
             };
             let _ = opened.send(Ok(()));
-            let pauses = Pauses::new(desk.config().totem.timers.token);
+            let pauses = Pauses::new(handler.config().totem.timers.token);
             let mut ring = RingLoop {
                 member,
                 clock,
-                desk,
+                handler,
                 device,
                 sockets: None,
                 events,
@@ -255,7 +255,7 @@ impl Drop for Ring {
 struct RingLoop {
     member: RingMember,
     clock: Clock,
-    desk: Desk,
+    handler: ControlHandler,
     device: DeviceSlot,
     sockets: Option<Sockets>,
     /// Tools that watch.
@@ -340,7 +340,7 @@ impl Driver for RingLoop {
             Output::Group(change) if change.group.as_bytes() == admin::GROUP => {}
             output => {
                 let now = self.clock.now();
-                let events = self.desk.note(&output);
+                let events = self.handler.note(&output);
                 self.publish(events);
                 self.device.note(now, &output);
                 if let Output::Control(ControlOutput::CryptoPhase { by, said }) = output {
@@ -365,8 +365,8 @@ impl Driver for RingLoop {
     fn work(&mut self, ready: &[bool]) -> bool {
         let now = self.clock.now();
         if let Some(sockets) = &mut self.sockets {
-            sockets.work(now, self.member.member(), &mut self.desk);
-            let events = self.desk.events();
+            sockets.work(now, self.member.member(), &mut self.handler);
+            let events = self.handler.events();
             self.publish(events);
         }
         let of_device = &ready[1 + usize::from(self.sockets.is_some())..];
@@ -387,7 +387,7 @@ impl Driver for RingLoop {
         self.shared.lease_renewal.store(renewal.unwrap_or(0), Ordering::Relaxed);
         self.shared.settled.store(self.member.is_settled(), Ordering::Relaxed);
         if let Some(pause) = self.pauses.end(self.clock.now()) {
-            self.desk.note_pause(self.clock.epoch() + pause.at, pause.span);
+            self.handler.note_pause(self.clock.epoch() + pause.at, pause.span);
             self.emit(RingEvent::Late(pause));
         }
     }
@@ -396,7 +396,7 @@ impl Driver for RingLoop {
 impl RingLoop {
     /// A node works without them.
     fn open_sockets(&mut self) {
-        match Sockets::open(Server::beside_resources(), self.desk.config()) {
+        match Sockets::open(Server::beside_resources(), self.handler.config()) {
             Ok(sockets) => self.sockets = Some(sockets),
             Err(error) => {
                 self.take(Output::Log(LogLine {
@@ -433,7 +433,7 @@ impl RingLoop {
                     drop(reply.send(self.prepare(transport, now, &config, protection)))
                 }
                 Ok(Command::Status(reply)) => {
-                    drop(reply.send(RingStatus::of(self.member.member(), self.desk.config())))
+                    drop(reply.send(RingStatus::of(self.member.member(), self.handler.config())))
                 }
                 // This fails only for a member that has joined already.
                 Ok(Command::JoinAdmin) => drop(self.member.member().join(admin::group())),
@@ -468,7 +468,7 @@ impl RingLoop {
         event_loop::carry_out(self, transport)?;
         transport.reload(self.member.member(), now, config, protection)?;
         self.pauses.set_token(config.totem.timers.token);
-        let events = self.desk.replace_config(config.clone());
+        let events = self.handler.replace_config(config.clone());
         self.publish(events);
         if let Err(error) = self.device.reconfigure(now, config, self.member.member()) {
             self.emit(RingEvent::Event(
@@ -479,10 +479,10 @@ impl RingLoop {
     }
 
     fn answer(&mut self, now: Duration, question: Question) -> Reply {
-        self.desk
+        self.handler
             .note_longest(self.pauses.longest(), Duration::from_micros(self.shared.longest.load(Ordering::Relaxed)));
-        let answer = self.desk.reply(now, self.member.member(), question);
-        let events = self.desk.events();
+        let answer = self.handler.reply(now, self.member.member(), question);
+        let events = self.handler.events();
         self.publish(events);
         answer
     }

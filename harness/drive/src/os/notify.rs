@@ -93,14 +93,14 @@ impl Manager {
         self.queue("STOPPING=1\nSTATUS=Leaves the cluster: its resources move away first");
     }
 
-    /// When to call [`Manager::turn`] next.
+    /// When to call [`Manager::tick`] next.
     pub fn due(&self) -> Option<Duration> {
         self.alive_every.map(|_| self.next_alive)
     }
 
     /// Call this in each iteration of the services' loop, with the number of iterations of the ring's loop. The node
     /// counts as alive only while both run.
-    pub fn turn(&mut self, now: Duration, ring_iterations: u64) {
+    pub fn tick(&mut self, now: Duration, ring_iterations: u64) {
         if let Some(every) = self.alive_every.filter(|_| self.next_alive <= now) {
             self.next_alive = now + every;
             if std::mem::replace(&mut self.ring_iterations, ring_iterations) != ring_iterations {
@@ -176,7 +176,7 @@ mod tests {
         let mut manager = Manager::open(OsStr::new(&format!("@{name}")), Some("4000000".into())).unwrap();
         let mut fed = |second: u64, ring_iterations: u64| {
             assert!(manager.due().is_some());
-            manager.turn(Duration::from_secs(second), ring_iterations);
+            manager.tick(Duration::from_secs(second), ring_iterations);
             heard(&socket).len()
         };
         assert_eq!([fed(0, 1), fed(0, 2), fed(1, 3), fed(2, 3), fed(3, 3), fed(4, 4)], [1, 0, 1, 0, 0, 1]);

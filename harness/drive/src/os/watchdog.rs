@@ -144,8 +144,7 @@ impl Watchdog {
     ///
     /// # Errors
     /// It cannot be fed.
-    #[doc(alias = "tick")]
-    pub fn turn(&mut self, now: Duration, fit: bool) -> io::Result<()> {
+    pub fn tick(&mut self, now: Duration, fit: bool) -> io::Result<()> {
         if now < self.next {
             return Ok(());
         }
@@ -387,16 +386,16 @@ mod tests {
         let written = || std::fs::read_to_string(file.path()).unwrap();
         let mut dog = Watchdog::open_with(Path::new("/sys"), file.path(), seconds(5)).unwrap();
         for tenth in 0..50 {
-            dog.turn(Duration::from_millis(tenth * 100), true).unwrap();
+            dog.tick(Duration::from_millis(tenth * 100), true).unwrap();
         }
         assert_eq!(written(), ".....", "once a second");
-        dog.turn(seconds(5), false).unwrap();
-        dog.turn(seconds(6), true).unwrap();
+        dog.tick(seconds(5), false).unwrap();
+        dog.tick(seconds(6), true).unwrap();
         assert_eq!(written(), "......", "nothing from a node that is not fit");
         dog.close().unwrap();
         assert_eq!(written(), "......V");
         let mut dog = Watchdog::open_with(Path::new("/sys"), file.path(), seconds(5)).unwrap();
-        dog.turn(seconds(0), true).unwrap();
+        dog.tick(seconds(0), true).unwrap();
         drop(dog);
         assert_eq!(written(), "......V.", "a node that ends otherwise leaves it running");
         drop(Watchdog::open_with(Path::new("/sys"), file.path(), seconds(5)).unwrap());
@@ -476,14 +475,14 @@ mod tests {
             open().unwrap().kept_by(Box::new(launch))
         };
         let mut dog = kept();
-        dog.turn(Duration::ZERO, true).unwrap();
+        dog.tick(Duration::ZERO, true).unwrap();
         assert_eq!(open().err().unwrap().kind(), ErrorKind::ResourceBusy);
         dog.close().unwrap();
         assert_eq!(launched.load(Ordering::Relaxed), 1, "the node has left");
         drop(kept());
         assert_eq!(launched.load(Ordering::Relaxed), 2, "the node could not start");
         let mut dog = kept();
-        dog.turn(Duration::ZERO, true).unwrap();
+        dog.tick(Duration::ZERO, true).unwrap();
         drop(dog);
         assert_eq!(launched.load(Ordering::Relaxed), 2, "the node has ended otherwise");
         assert_eq!(std::fs::read_to_string(&device).unwrap(), "..");

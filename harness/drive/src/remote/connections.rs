@@ -242,7 +242,7 @@ async fn answer(remote: &str, caller: Caller, text: &str, requests: &mpsc::Sende
         Ok(request) => Question::cluster(request),
         Err(_) => match line::question(text.as_bytes()) {
             Ok(Question::Request(_)) => return refused(NOT_UNDERSTOOD),
-            Ok(Question::Errand { .. }) => return refused("Permission denied: only root on a member may do this"),
+            Ok(Question::Admin { .. }) => return refused("Permission denied: only root on a member may do this"),
             Ok(question) => question,
             Err(reply @ Reply::Unknown { .. }) => return line::text(line::of_reply(reply)),
             Err(_) => return refused(NOT_UNDERSTOOD),

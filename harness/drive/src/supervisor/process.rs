@@ -68,7 +68,6 @@ impl Connection {
 ///
 /// # Errors
 /// The connection cannot be used.
-#[doc(alias = "supervisor")]
 pub async fn supervise(
     node: StdStream,
     socket: &Path,

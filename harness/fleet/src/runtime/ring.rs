@@ -113,7 +113,7 @@ struct Inner {
 impl Inner {
     fn run_once(&mut self) {
         if self.failed.is_none() {
-            self.failed = event_loop::turn(&mut self.driver, &mut self.transport).err();
+            self.failed = event_loop::iterate(&mut self.driver, &mut self.transport).err();
         }
     }
 

@@ -146,11 +146,11 @@ fn member(directory: &Path, arguments: &Arguments) -> Result<(), Box<dyn Error>>
     driver.member().join(group.clone()).map_err(|e| format!("{e:?}"))?;
     let mut seen = Seen { me: id, ..Seen::default() };
     while seen.group < arguments.nodes {
-        driver.turn(Some(Duration::from_secs(1)), &[], &mut |o| seen.tell(o))?;
+        driver.poll(Some(Duration::from_secs(1)), &[], &mut |o| seen.tell(o))?;
     }
     if !arguments.send {
         while seen.group == arguments.nodes {
-            driver.turn(Some(Duration::from_secs(1)), &[], &mut |o| seen.tell(o))?;
+            driver.poll(Some(Duration::from_secs(1)), &[], &mut |o| seen.tell(o))?;
         }
         return Ok(());
     }
@@ -179,22 +179,22 @@ fn send(
             }
             sent += 1;
         }
-        driver.turn(Some(wait), &[], &mut |o| seen.tell(o))?;
+        driver.poll(Some(wait), &[], &mut |o| seen.tell(o))?;
     }
     let (messages, seconds) = (seen.own, start.elapsed().as_secs_f64());
     let limit = Instant::now() + Duration::from_secs(20);
     while seen.own < sent && Instant::now() < limit {
-        driver.turn(Some(Duration::from_millis(100)), &[], &mut |o| seen.tell(o))?;
+        driver.poll(Some(Duration::from_millis(100)), &[], &mut |o| seen.tell(o))?;
     }
     let mut each = Vec::with_capacity(ROUNDS);
     let timeout = Instant::now() + Duration::from_secs(60);
     for _ in 0..ROUNDS {
         let (before, begin) = (seen.own, Instant::now());
         while driver.member().send(group, payload.clone(), Guarantee::Agreed).is_err() {
-            driver.turn(Some(Duration::from_millis(1)), &[], &mut |o| seen.tell(o))?;
+            driver.poll(Some(Duration::from_millis(1)), &[], &mut |o| seen.tell(o))?;
         }
         while seen.own == before && Instant::now() < timeout {
-            driver.turn(Some(Duration::from_millis(100)), &[], &mut |o| seen.tell(o))?;
+            driver.poll(Some(Duration::from_millis(100)), &[], &mut |o| seen.tell(o))?;
         }
         each.push(begin.elapsed());
     }

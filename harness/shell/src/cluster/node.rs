@@ -10,11 +10,11 @@ use crate::startup::{Cause, name_process};
 use agents::process::{Places, descriptors};
 use clap::{Parser, ValueEnum};
 use harness_drive::control::{DEFAULT_SOCKET, socket_path};
-use harness_drive::desk::Desk;
+use harness_drive::control_handler::ControlHandler;
 use harness_drive::device::check_certificates;
 use harness_drive::keys;
 use harness_drive::node::{
-    Adapters, Beside, Clock, Disk, DiskError, DriveError, Inputs, Journal, Listener, OnReset, Rollback, Shelf,
+    Adapters, Beside, Clock, Disk, DiskError, DriveError, Inputs, Journal, Listener, OnReset, RecordPaths, Rollback,
     TakeoverError, check_takeover, drive_supervised,
 };
 use harness_drive::notify::Manager;
@@ -351,7 +351,7 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
         transport,
         disk,
         places,
-        desk: Desk::new(config),
+        control_handler: ControlHandler::new(config),
         control,
         remote_key: Some(Key::in_file(arguments.remote_key())),
         log: Box::new(|_| ()),
@@ -446,11 +446,11 @@ fn beside(arguments: &Arguments, conf: conf::Conf, logger: &Rc<RefCell<Logger>>)
         ring_log: Some(to_log(logger, Logger::ring)),
         node_log: Some(to_log(logger, |logger, (level, line): &(Level, Line)| logger.node(*level, line))),
         reconfigured: Some(to_log(logger, Logger::reconfigure)),
-        shelf: Shelf {
+        record_paths: RecordPaths {
             journal: Some(arguments.state_dir.join(JOURNAL)),
             inputs: Some(inputs_folder(arguments)),
             conf: Some(arguments.config.clone()),
-            ..Shelf::default()
+            ..RecordPaths::default()
         },
         inputs: inputs(arguments),
         manager: Manager::of_environment(),

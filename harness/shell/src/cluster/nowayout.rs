@@ -67,7 +67,7 @@ pub(super) fn keep(device: &Path, timeout: Duration, state: &Path) -> io::Result
     let clock = Clock::default();
     let caller = runtime.block_on(async {
         loop {
-            watchdog.turn(clock.now(), true)?;
+            watchdog.tick(clock.now(), true)?;
             tokio::select! {
                 () = tokio::time::sleep(watchdog.due().saturating_sub(clock.now())) => {}
                 caller = takeover.wanted() => return io::Result::Ok(Some(caller)),

@@ -1,6 +1,6 @@
 //! The daemon's interfaces to its machine: Corosync's IPC sockets, and notifications to the service manager.
 
-use harness_drive::desk::Desk;
+use harness_drive::control_handler::ControlHandler;
 use harness_drive::ipc::Sockets;
 use harness_drive::notify::Manager;
 use harness_drive::ring::RingDriver;
@@ -59,7 +59,7 @@ impl Daemon {
     }
 
     /// Serves the clients, after an iteration of the ring's event loop.
-    pub(super) fn work(&mut self, readable: bool, driver: &mut RingDriver, handler: &mut Desk) {
+    pub(super) fn work(&mut self, readable: bool, driver: &mut RingDriver, handler: &mut ControlHandler) {
         let Some(sockets) = &mut self.sockets else { return };
         if readable {
             sockets.receive();
@@ -81,7 +81,7 @@ impl Daemon {
             manager.hear(&Event::Ring { id: status.ring.ring.to_string(), members });
         }
         self.iterations += 1;
-        manager.turn(now, self.iterations);
+        manager.tick(now, self.iterations);
         log
     }
 }

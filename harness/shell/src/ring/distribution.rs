@@ -82,7 +82,7 @@ impl Members {
             io::ErrorKind::PermissionDenied => failed("Permission denied: only root may do this"),
             _ => DistributionError::NoNode(error),
         })?;
-        client.set_patience(ROLLBACK_TIMEOUT).map_err(failed)?;
+        client.set_timeout(ROLLBACK_TIMEOUT).map_err(failed)?;
         Ok(Members(client))
     }
 
@@ -96,7 +96,7 @@ impl Members {
 
     /// What the last reload has not applied, on all members or on this one.
     pub(super) fn last_reload(&mut self, everywhere: bool) -> Result<Vec<String>, DistributionError> {
-        self.0.set_patience(REMARKS_TIMEOUT).map_err(failed)?;
+        self.0.set_timeout(REMARKS_TIMEOUT).map_err(failed)?;
         let mut all = self.call(&[], Request::Status)?;
         all.by_name.retain(|name, _| everywhere || *name == all.here);
         let refused = |why: &String| vec![format!("keeps its configuration: {why}")];

@@ -8,7 +8,7 @@ use crate::signals::{self, SignalRequest};
 use bytes::Bytes;
 use clap::Parser;
 use harness_drive::control::{Answer, Event, Question, Reply, Request, Server, socket_path};
-use harness_drive::desk::Desk;
+use harness_drive::control_handler::ControlHandler;
 use harness_drive::event_loop::Attention;
 use harness_drive::ipc;
 use harness_drive::node::{DeviceSlot, Reader, Rereading, line_of};
@@ -173,7 +173,7 @@ pub(super) fn drive(options: MemberOptions) -> Result<End, Box<dyn std::error::E
     session.say(|| format!("node {}", driver.member().node()));
     let clients = talks.is_none().then(|| session.daemon.open(&config));
     let clients = clients.and_then(|opened| opened.inspect_err(|error| session.complain(&ipc::not_opened(error))).ok());
-    let handler = Desk::new(config);
+    let handler = ControlHandler::new(config);
     let server = match Server::open(socket.unwrap_or_else(socket_path)) {
         Ok(server) => Some(server),
         Err(e) => {
@@ -197,7 +197,7 @@ struct EventLoop {
     server: Option<Server>,
     /// When the tools were last served.
     served: Duration,
-    handler: Desk,
+    handler: ControlHandler,
     clients: Option<OwnedFd>,
     session: Session,
     driver: RingDriver,
@@ -271,9 +271,9 @@ impl EventLoop {
         let of_tools = others.len();
         others.extend(self.server.iter().flat_map(Server::fds));
         others.extend(self.device.fds());
-        let ready = self
-            .driver
-            .turns(attention, wait, &others, &mut |output| self.session.dispatch(output, &mut self.handler))?;
+        let ready = self.driver.poll_while_idle(attention, wait, &others, &mut |output| {
+            self.session.dispatch(output, &mut self.handler)
+        })?;
         Ok(Ready {
             input: ready[..of_signals].contains(&true),
             signals: ready[of_signals..of_clients].contains(&true),
@@ -367,7 +367,7 @@ fn flush_on_exit(driver: &mut RingDriver, session: &mut Session) -> Result<(), R
         if status.outgoing + status.ring.queued == 0 {
             break;
         }
-        driver.turn(Some(left), &[], &mut |output| session.log(&output))?;
+        driver.poll(Some(left), &[], &mut |output| session.log(&output))?;
     }
     Ok(())
 }
@@ -427,7 +427,12 @@ impl Reloads {
 }
 
 /// Takes over a configuration that was read again. If it cannot be used, everything stays as it was.
-fn reload(read: Result<Rereading, String>, handler: &mut Desk, driver: &mut RingDriver, session: &mut Session) {
+fn reload(
+    read: Result<Rereading, String>,
+    handler: &mut ControlHandler,
+    driver: &mut RingDriver,
+    session: &mut Session,
+) {
     let read = read.and_then(|read| driver.reload(&read.config).map(|()| read).map_err(|e| e.to_string()));
     session.daemon.reloaded(read.is_ok());
     match read {
@@ -487,7 +492,7 @@ impl Session {
     }
 
     /// Dispatches an output of the member.
-    fn dispatch(&mut self, output: Output, handler: &mut Desk) {
+    fn dispatch(&mut self, output: Output, handler: &mut ControlHandler) {
         if !self.daemon.note(&output) {
             self.events.extend(handler.note(&output));
             self.votes.extend(matches!(output, Output::Votes(_)).then(|| output.clone()));

@@ -54,13 +54,13 @@ impl Driver<'_> {
 
     /// Handles a tool's admin RPC. Returns any other request.
     pub(super) fn intercept_admin(&self, ask: ToolRequest) -> Option<ToolRequest> {
-        let Question::Errand { nodes, errand } = ask.question else { return Some(ask) };
+        let Question::Admin { nodes, request } = ask.question else { return Some(ask) };
         let reason = match &self.admin {
             // It can write any file, so the permissions of the cluster's own user are not enough.
             _ if ask.caller.user.is_some_and(|user| user != "root") => "Permission denied: only root may do this",
             None => "this node is embedded in another program, and has no corosync.conf of its own",
             Some(admin) => {
-                let _ = admin.0.try_send(Input::Call(nodes, errand, ask.reply));
+                let _ = admin.0.try_send(Input::Call(nodes, request, ask.reply));
                 return None;
             }
         };
@@ -93,7 +93,7 @@ fn serve(mut server: Server, mut host: NodeHost, clock: Clock, inputs: &Receiver
                 ServerOutput::Multicast(message) => host.ring.send(Command::SendAdmin(message.into())),
                 ServerOutput::Reply(number, responses) => {
                     if let Some(tool) = tools.remove(&number) {
-                        let reply = line::check_path(&responses.conf).map(|()| Reply::Errand(responses));
+                        let reply = line::check_path(&responses.conf).map(|()| Reply::Admin(responses));
                         // The tool may have gone.
                         let _ = tool.send(reply.unwrap_or_else(Reply::refused));
                     }
