@@ -19,7 +19,7 @@ use harness_client::clock::local_now;
 use harness_client::risks::with_live;
 use harness_client::{NodeClient, fencing_history};
 use harness_node::risks::{Fault, Risks};
-use harness_shell::cib_tools::tool::{Arguments, Finished, STATUS_API, Surroundings};
+use harness_shell::cib_tools::tool::{Arguments, Environment, Finished, STATUS_API};
 use harness_shell::internal::command_line::{Group, Opt, Takes, Tool, USAGE, flag, valued};
 use harness_shell::internal::output::{Form, Output};
 use harness_shell::internal::source::Source;
@@ -257,15 +257,15 @@ fn modern(words: &[String]) -> Vec<String> {
 
 /// `crm_mon`: show the status of a cluster.
 pub fn crm_mon(words: &[String]) -> ExitCode {
-    let (words, around) = (&modern(words)[..], Surroundings::of_process());
+    let (words, env) = (&modern(words)[..], Environment::of_process());
     let args = match TOOL.begin(words) {
         Ok((args, _)) => args,
         Err(finished) => return finished.exit(),
     };
-    let source = source(&args, &around);
+    let source = source(&args, &env);
     let refuse = |(code, text): Refused| Output::new("crm_mon", words, Form::Text).refuse(&text, code).exit();
     let interval = match refresh(&args, &source) {
-        Ok(None) => return run(words, &around).exit(),
+        Ok(None) => return run(words, &env).exit(),
         Ok(Some(interval)) => interval,
         Err(refused) => return refuse(refused),
     };
@@ -273,16 +273,16 @@ pub fn crm_mon(words: &[String]) -> ExitCode {
         Ok(agent) => agent,
         Err(refused) => return refuse(refused),
     };
-    if args.has("daemonize") && around.variable(IN_BACKGROUND).is_none() {
+    if args.has("daemonize") && env.variable(IN_BACKGROUND).is_none() {
         return daemonize(words, args.value("pid-file"));
     }
     match agent {
         Some(agent) if output_file(&args).is_none() && !std::io::stdout().is_terminal() => agent.watch(),
         Some(agent) => match harness_drive::threads::spawn("external-agent", move || agent.watch()) {
-            Ok(_) => again(words, &around, interval),
+            Ok(_) => again(words, &env, interval),
             Err(error) => refuse((71, error.to_string())),
         },
-        None => again(words, &around, interval),
+        None => again(words, &env, interval),
     }
 }
 
@@ -319,9 +319,9 @@ fn refresh(args: &Arguments, source: &Source) -> Result<Option<Duration>, Refuse
 }
 
 /// Shows the status until the process is ended. If the cluster is away, it may come back.
-fn again(words: &[String], around: &Surroundings, interval: Duration) -> ExitCode {
+fn again(words: &[String], env: &Environment, interval: Duration) -> ExitCode {
     loop {
-        let mut finished = run(words, around);
+        let mut finished = run(words, env);
         if finished.code == USAGE {
             return finished.exit();
         }
@@ -357,14 +357,14 @@ fn daemonize(words: &[String], pid_file: Option<&str>) -> ExitCode {
     }
 }
 
-fn source(args: &Arguments, around: &Surroundings) -> Source {
+fn source(args: &Arguments, env: &Environment) -> Source {
     match args.value("xml-file") {
-        Some(file) => Source::file(around, file),
-        None => Source::of(around, args.value("socket")),
+        Some(file) => Source::file(env, file),
+        None => Source::of(env, args.value("socket")),
     }
 }
 
-fn run(words: &[String], around: &Surroundings) -> Finished {
+fn run(words: &[String], env: &Environment) -> Finished {
     let (args, mut output) = match TOOL.begin(words) {
         Ok(begun) => begun,
         Err(finished) => return finished,
@@ -373,7 +373,7 @@ fn run(words: &[String], around: &Surroundings) -> Finished {
         output = Output::new("crm_mon", words, if args.has("as-xml") { Form::Xml } else { Form::Html });
         output.head_page(&args);
     }
-    let finished = match look(&args, around, &mut output) {
+    let finished = match look(&args, env, &mut output) {
         Ok(()) => output.finish(0),
         Err((code, text)) => {
             if code == USAGE && text.starts_with("--") && !output.is_xml() {
@@ -382,13 +382,13 @@ fn run(words: &[String], around: &Surroundings) -> Finished {
             output.refuse(&text, code)
         }
     };
-    finished.sent_to(args.value("output-to").or(args.value("as-html")), "crm_mon", around)
+    finished.sent_to(args.value("output-to").or(args.value("as-html")), "crm_mon", env)
 }
 
-fn look(args: &Arguments, around: &Surroundings, output: &mut Output) -> Result<(), Refused> {
+fn look(args: &Arguments, env: &Environment, output: &mut Output) -> Result<(), Refused> {
     // Wrong options are reported before the cluster is asked.
     wanted(args, output.form())?;
-    let source = source(args, around);
+    let source = source(args, env);
     let cib = source.read_state().map_err(|error| {
         let text = match source.node() {
             Some(_) => format!("Connection to cluster failed: {error}"),
@@ -439,7 +439,7 @@ pub(super) fn status(session: &mut Session, arguments: &[String]) -> Result {
                     + &harness_shell::internal::reminders(&cib);
             }
             match show(&args, cib, live, &mut output) {
-                Ok(()) => output.finish(0).sent_to(args.value("output-to"), "crm_mon", &Surroundings::of_process()),
+                Ok(()) => output.finish(0).sent_to(args.value("output-to"), "crm_mon", &Environment::of_process()),
                 Err((code, text)) => output.refuse(&text, code),
             }
         }
@@ -466,8 +466,8 @@ mod tests {
     }
 
     fn crm_mon(given: &[&str]) -> Finished {
-        let environment = [("CIB_file".to_owned(), "-".to_owned())].into();
-        run(&words(given), &Surroundings { environment, input: Some(CIB.to_owned()), ..Surroundings::default() })
+        let variables = [("CIB_file".to_owned(), "-".to_owned())].into();
+        run(&words(given), &Environment { variables, input: Some(CIB.to_owned()), ..Environment::default() })
     }
 
     #[test]
@@ -491,13 +491,13 @@ mod tests {
         assert!(crm_mon(&["--output-as=html"]).stdout.starts_with("<!DOCTYPE html>"));
         assert_eq!(crm_mon(&["--output-as=none"]), Finished::default());
         let missing = [("CIB_file".to_owned(), "/nowhere/cib.xml".to_owned())].into();
-        let missing = run(&words(&["-1"]), &Surroundings { environment: missing, ..Surroundings::default() });
+        let missing = run(&words(&["-1"]), &Environment { variables: missing, ..Environment::default() });
         assert_eq!((missing.code, missing.stdout.as_str()), (105, ""));
     }
 
     #[test]
     fn a_running_cluster_may_be_shown_again_and_again() {
-        let live = Source::of(&Surroundings::default(), Some("/nowhere/socket"));
+        let live = Source::of(&Environment::default(), Some("/nowhere/socket"));
         let asked = |given: &[&str]| refresh(&TOOL.begin(&modern(&words(given))).unwrap().0, &live);
         assert_eq!(asked(&["-i", "15", "-h", "mon.html"]), Ok(Some(Duration::from_secs(15))));
         assert_eq!(asked(&["-d", "--output-to=x"]), Ok(Some(Duration::from_secs(5))));

@@ -8,7 +8,7 @@ use cib_core::xml::Document;
 use super::error::{Error, Result, fail};
 use super::session::Session;
 use super::store::{empty, read_file};
-use harness_shell::cib_tools::tool::Surroundings;
+use harness_shell::cib_tools::tool::Environment;
 use harness_shell::internal::shadow::{self, Part, Shadow};
 
 /// The name of an unnamed shadow in the prompt.
@@ -22,7 +22,7 @@ pub(super) fn file(name: &str) -> PathBuf {
 }
 
 pub(super) fn named(name: &str) -> Shadow {
-    Shadow::named(&Surroundings::of_process(), name)
+    Shadow::named(&Environment::of_process(), name)
 }
 
 fn exists(name: &str) -> bool {
@@ -175,7 +175,7 @@ pub(super) fn show_diff(session: &mut Session, _arguments: &[String]) -> Result 
 
 /// `list`.
 pub(super) fn list(_session: &mut Session, _arguments: &[String]) -> Result {
-    Shadow::names(&Surroundings::of_process()).iter().for_each(|name| println!("{name}"));
+    Shadow::names(&Environment::of_process()).iter().for_each(|name| println!("{name}"));
     Ok(())
 }
 

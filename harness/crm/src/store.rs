@@ -7,7 +7,7 @@ use cib_core::cib::settings;
 use cib_core::xml::Document;
 
 use harness_client::{ClientError, NodeClient};
-use harness_shell::cib_tools::tool::{Surroundings, Unreadable};
+use harness_shell::cib_tools::tool::{Environment, Unreadable};
 use harness_shell::internal::source::{Source, Unavailable, write_cib};
 
 /// Why a CIB cannot be read or written, in the words of crmsh.
@@ -43,10 +43,10 @@ pub(super) struct Store {
 impl Store {
     /// Uses the file at `path`, or else what the environment and `socket` say.
     pub(super) fn new(path: Option<String>, socket: Option<&str>) -> Store {
-        let around = Surroundings::of_process();
+        let env = Environment::of_process();
         let source = match path.filter(|path| !path.is_empty()) {
-            Some(path) => Source::file(&around, path),
-            None => Source::behind_shadow(&around, socket),
+            Some(path) => Source::file(&env, path),
+            None => Source::behind_shadow(&env, socket),
         };
         Store { behind: source.beginning_with(empty()), seen: RefCell::new(None), shadow: None }
     }
@@ -152,7 +152,7 @@ fn describe(error: &Unavailable) -> String {
 /// Reads a CIB from a file that a command names.
 pub(super) fn read_file(path: &Path) -> Result<Document, StoreError> {
     let file = path.display().to_string();
-    Surroundings::default().document(&file).map_err(|error| StoreError::Read(Unavailable::Unreadable { file, error }))
+    Environment::default().document(&file).map_err(|error| StoreError::Read(Unavailable::Unreadable { file, error }))
 }
 
 /// Writes a CIB to a file that a command names.

@@ -10,7 +10,7 @@ use cib_core::cib::{Operation, Request};
 use cib_core::xml::Document;
 use nix::unistd::{Uid, User};
 
-use crate::cib_tools::tool::{Surroundings, Unreadable};
+use crate::cib_tools::tool::{Environment, Unreadable};
 use crate::source::{Source, Unavailable, write_cib};
 
 /// The directory for shadows of root, and of the user that Pacemaker's programs run as.
@@ -20,7 +20,7 @@ const CLUSTER_USER: &str = "hacluster";
 /// A shadow, which need not exist yet.
 #[derive(Debug)]
 pub struct Shadow {
-    around: Surroundings,
+    env: Environment,
     file: PathBuf,
 }
 
@@ -39,15 +39,15 @@ pub enum Part {
 impl Shadow {
     /// The shadow of this name. Pacemaker, crmsh and earlier Metronome releases keep them in different directories, so
     /// an existing file takes precedence.
-    pub fn named(around: &Surroundings, name: &str) -> Shadow {
-        let files: Vec<PathBuf> = folders(around).iter().map(|folder| folder.join(format!("shadow.{name}"))).collect();
-        let file = files.iter().find(|file| around.directory.join(file).exists()).or(files.first());
-        Shadow { around: around.clone(), file: file.cloned().unwrap_or_default() }
+    pub fn named(env: &Environment, name: &str) -> Shadow {
+        let files: Vec<PathBuf> = folders(env).iter().map(|folder| folder.join(format!("shadow.{name}"))).collect();
+        let file = files.iter().find(|file| env.directory.join(file).exists()).or(files.first());
+        Shadow { env: env.clone(), file: file.cloned().unwrap_or_default() }
     }
 
     /// The names of this user's shadows.
-    pub fn names(around: &Surroundings) -> BTreeSet<String> {
-        let entries = folders(around).into_iter().flat_map(|folder| around.directory.join(folder).read_dir());
+    pub fn names(env: &Environment) -> BTreeSet<String> {
+        let entries = folders(env).into_iter().flat_map(|folder| env.directory.join(folder).read_dir());
         entries
             .flatten()
             .flatten()
@@ -61,7 +61,7 @@ impl Shadow {
     }
 
     fn path(&self) -> PathBuf {
-        self.around.directory.join(&self.file)
+        self.env.directory.join(&self.file)
     }
 
     /// Checks that it exists.
@@ -71,12 +71,12 @@ impl Shadow {
 
     /// The shadow as the CIB of a tool.
     pub fn source(&self) -> Source {
-        Source::file(&self.around, self.file.to_string_lossy())
+        Source::file(&self.env, self.file.to_string_lossy())
     }
 
     /// Reads the shadow's content, valid or not.
     pub fn read(&self) -> Result<Document, Unreadable> {
-        self.around.document(&self.file.to_string_lossy())
+        self.env.document(&self.file.to_string_lossy())
     }
 
     /// Gives it this content. Only its owner can use a new file or directory.
@@ -115,22 +115,22 @@ fn take_over(cib: &mut Document, shadow: &Document) {
 }
 
 /// The directories for this user's shadow copies. New ones go to the first.
-fn folders(around: &Surroundings) -> Vec<PathBuf> {
-    if let Some(folder) = around.variable("CIB_shadow_dir") {
+fn folders(env: &Environment) -> Vec<PathBuf> {
+    if let Some(folder) = env.variable("CIB_shadow_dir") {
         return vec![PathBuf::from(folder)];
     }
     let user = User::from_uid(Uid::effective()).ok().flatten();
     let privileged = Uid::effective().is_root() || user.as_ref().is_some_and(|user| user.name == CLUSTER_USER);
-    let home = around.variable("HOME").map(PathBuf::from).or_else(|| user.map(|user| user.dir));
+    let home = env.variable("HOME").map(PathBuf::from).or_else(|| user.map(|user| user.dir));
     let home = home.filter(|home| home.is_absolute());
-    let absolute = |name: &str| around.variable(name).map(PathBuf::from).filter(|path| path.is_absolute());
+    let absolute = |name: &str| env.variable(name).map(PathBuf::from).filter(|path| path.is_absolute());
     let first = match &home {
         _ if privileged => PathBuf::from(CONFIGURATION),
         Some(home) => home.join(".cib"),
         None => absolute("TMPDIR").unwrap_or_else(|| PathBuf::from("/tmp")),
     };
     // Earlier releases of this shell kept them here.
-    let state = around.variable("XDG_STATE_HOME").map(PathBuf::from).or_else(|| Some(home?.join(".local/state")));
+    let state = env.variable("XDG_STATE_HOME").map(PathBuf::from).or_else(|| Some(home?.join(".local/state")));
     [Some(first), state.map(|state| state.join("metronome"))].into_iter().flatten().collect()
 }
 
@@ -141,12 +141,12 @@ mod tests {
     #[test]
     fn shadows_of_the_shell_are_found() {
         let folder = tempfile::tempdir().unwrap();
-        let environment = ["XDG_STATE_HOME", "HOME"].map(|name| (name.to_owned(), folder.path().display().to_string()));
-        let around = Surroundings { environment: environment.into(), ..Surroundings::default() };
+        let variables = ["XDG_STATE_HOME", "HOME"].map(|name| (name.to_owned(), folder.path().display().to_string()));
+        let env = Environment { variables: variables.into(), ..Environment::default() };
         let old = folder.path().join("metronome/shadow.only-here");
-        assert_eq!(Shadow::named(&around, "only-here").file(), folders(&around)[0].join("shadow.only-here"));
+        assert_eq!(Shadow::named(&env, "only-here").file(), folders(&env)[0].join("shadow.only-here"));
         std::fs::create_dir(folder.path().join("metronome")).unwrap();
         std::fs::write(&old, "").unwrap();
-        assert_eq!(Shadow::named(&around, "only-here").file(), old);
+        assert_eq!(Shadow::named(&env, "only-here").file(), old);
     }
 }

@@ -10,13 +10,13 @@ use cib_core::patch::{Ordered, diff_without_version};
 use cib_core::schema;
 use cib_core::xml::{Document, Limits};
 
-use super::cib_tools::tool::{Surroundings, Unreadable};
+use super::cib_tools::tool::{Environment, Unreadable};
 use super::shadow::Shadow;
 use super::unstored::defer;
 use harness_client::{CibResponse, ClientError, NodeClient};
 use harness_drive::users::groups_of;
+use harness_tool::compression::Compression;
 use harness_tool::file;
-use harness_tool::packing::Packing;
 
 /// The CIB that a tool uses.
 #[derive(Debug)]
@@ -34,7 +34,7 @@ pub enum Source {
 pub struct Stored {
     /// The name that the user has given; `-` is standard input.
     name: String,
-    around: Surroundings,
+    env: Environment,
     /// The document from standard input, with later changes, because that can be read only once.
     kept: RefCell<Option<Document>>,
     /// The document that a missing file stands for. With one, a file that breaks its schema is read, too, so that it
@@ -109,34 +109,29 @@ impl Unavailable {
 
 impl Source {
     /// Chooses by the environment. `socket` is the value of the tool's own option.
-    pub fn of(around: &Surroundings, socket: Option<&str>) -> Source {
+    pub fn of(env: &Environment, socket: Option<&str>) -> Source {
         // A shadow takes precedence even if its file is missing: falling back would change the running cluster.
-        match around.variable("CIB_shadow") {
-            Some(name) => Shadow::named(around, name).source(),
-            None => Source::behind_shadow(around, socket),
+        match env.variable("CIB_shadow") {
+            Some(name) => Shadow::named(env, name).source(),
+            None => Source::behind_shadow(env, socket),
         }
     }
 
     /// Like [`of`](Self::of), but ignores a shadow that is in use.
-    pub fn behind_shadow(around: &Surroundings, socket: Option<&str>) -> Source {
-        match around.variable("CIB_file") {
-            Some(file) => Source::file(around, file),
-            None if socket.is_none() && around.variable("CIB_port").is_some() => Source::Elsewhere,
+    pub fn behind_shadow(env: &Environment, socket: Option<&str>) -> Source {
+        match env.variable("CIB_file") {
+            Some(file) => Source::file(env, file),
+            None if socket.is_none() && env.variable("CIB_port").is_some() => Source::Elsewhere,
             None => {
-                let live = NodeClient::at(socket.or(around.variable("METRONOME_SOCKET")));
-                Source::Node(live.with_rights_of(around.variable("CIB_user")))
+                let live = NodeClient::at(socket.or(env.variable("METRONOME_SOCKET")));
+                Source::Node(live.with_rights_of(env.variable("CIB_user")))
             }
         }
     }
 
     /// Uses a file from an option of the tool; `-` is standard input.
-    pub fn file(around: &Surroundings, name: impl Into<String>) -> Source {
-        Source::File(Box::new(Stored {
-            name: name.into(),
-            around: around.clone(),
-            kept: RefCell::default(),
-            first: None,
-        }))
+    pub fn file(env: &Environment, name: impl Into<String>) -> Source {
+        Source::File(Box::new(Stored { name: name.into(), env: env.clone(), kept: RefCell::default(), first: None }))
     }
 
     /// Adapts the source for an editor: a file may break its schema until it is changed, and a missing one holds
@@ -262,7 +257,7 @@ impl Stored {
         if let Some(kept) = &*self.kept.borrow() {
             return Ok(kept.clone());
         }
-        let mut cib = self.around.document(&self.name).or_else(|error| match error {
+        let mut cib = self.env.document(&self.name).or_else(|error| match error {
             Unreadable::Io(error) if error.kind() == io::ErrorKind::NotFound => {
                 self.first.clone().ok_or_else(|| Unavailable::Missing { file: file() })
             }
@@ -283,7 +278,7 @@ impl Stored {
 
     fn perform(&self, request: &CibRequest) -> Result<CibResponse, Unavailable> {
         let mut request = request.clone();
-        if let (None, Some(user)) = (&request.user, self.around.variable("CIB_user")) {
+        if let (None, Some(user)) = (&request.user, self.env.variable("CIB_user")) {
             request.groups = groups_of(user);
             request.user = Some(user.to_owned());
         }
@@ -301,7 +296,7 @@ impl Stored {
             return Ok(());
         }
         let unwritten = |error| Unavailable::Unwritten { file: self.name.clone(), error };
-        write_cib(&self.around.path(&self.name), cib).map_err(unwritten)
+        write_cib(&self.env.path(&self.name), cib).map_err(unwritten)
     }
 }
 
@@ -311,8 +306,8 @@ impl Stored {
 /// An I/O operation failed; the file is unchanged.
 pub fn write_cib(path: &Path, cib: &Document) -> io::Result<()> {
     let text = cib.write();
-    match Packing::of_file(path) {
-        Some(packing) => file::write_configuration(path, packing.pack(text.as_bytes())?),
+    match Compression::of_file(path) {
+        Some(compression) => file::write_configuration(path, compression.pack(text.as_bytes())?),
         None => file::write_configuration(path, text),
     }
 }
@@ -322,9 +317,9 @@ mod tests {
     use super::*;
     use cib_core::cib::empty;
 
-    fn around(folder: &Path, variables: &[(&str, &str)]) -> Surroundings {
-        let environment = variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-        Surroundings { environment, directory: folder.to_owned(), input: None }
+    fn env(folder: &Path, variables: &[(&str, &str)]) -> Environment {
+        let variables = variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+        Environment { variables, directory: folder.to_owned(), input: None }
     }
 
     fn bump() -> CibRequest {
@@ -345,20 +340,20 @@ mod tests {
         for (variables, changed) in
             [(&shadow[..], "shadow.x"), (&shadow[2..], "cib.xml"), (&[("CIB_file", "packed.bz2")], "packed.bz2")]
         {
-            let around = around(folder.path(), variables);
-            let source = Source::of(&around, Some("nobody"));
+            let env = env(folder.path(), variables);
+            let source = Source::of(&env, Some("nobody"));
             assert!(!source.is_live());
             source.perform(&bump()).unwrap().result.unwrap();
             assert_eq!(epoch(&source.read().unwrap()), Some("5"));
-            assert_eq!(epoch(&around.document(changed).unwrap()), Some("5"));
+            assert_eq!(epoch(&env.document(changed).unwrap()), Some("5"));
         }
         assert!(std::fs::read(folder.path().join("packed.bz2")).unwrap().starts_with(b"BZh"));
-        let file = Source::of(&around(folder.path(), &[("CIB_file", "cib.xml")]), None);
+        let file = Source::of(&env(folder.path(), &[("CIB_file", "cib.xml")]), None);
         file.overwrite(&empty(None, 9).write()).unwrap();
         assert_eq!(epoch(&file.read().unwrap()), Some("9"));
-        let live = Source::of(&around(folder.path(), &[("CIB_file", "")]), None);
+        let live = Source::of(&env(folder.path(), &[("CIB_file", "")]), None);
         assert!(live.is_live() && live.overwrite("<cib/>").is_err());
-        let elsewhere = Source::of(&around(folder.path(), &[("CIB_port", "1")]), None);
+        let elsewhere = Source::of(&env(folder.path(), &[("CIB_port", "1")]), None);
         std::assert_matches!(elsewhere.perform(&bump()), Err(Unavailable::Elsewhere));
     }
 
@@ -370,7 +365,7 @@ mod tests {
         for (name, code) in
             [("none", Code::Enxio), ("damaged", Code::SchemaValidation), ("other", Code::SchemaValidation)]
         {
-            let source = Source::of(&around(folder.path(), &[("CIB_file", name)]), None);
+            let source = Source::of(&env(folder.path(), &[("CIB_file", name)]), None);
             let error = source.read().unwrap_err();
             assert_eq!(error.code(), code, "{error}");
             assert!(error.to_string().starts_with(name), "{error}");
@@ -380,8 +375,8 @@ mod tests {
     #[test]
     fn standard_input_is_read_once() {
         let input = Some(empty(None, 1).write());
-        let around = Surroundings { input, ..around(Path::new("."), &[("CIB_file", "-")]) };
-        let source = Source::of(&around, None);
+        let env = Environment { input, ..env(Path::new("."), &[("CIB_file", "-")]) };
+        let source = Source::of(&env, None);
         source.perform(&bump()).unwrap().result.unwrap();
         assert_eq!(epoch(&source.read().unwrap()), Some("2"));
     }

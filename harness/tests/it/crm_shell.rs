@@ -1,7 +1,7 @@
 //! Tests of the shell as a program that are not in its corpus: status, shadows, a simulated status, completion, help,
 //! and the checker.
 
-use harness_tool::packing::Packing;
+use harness_tool::compression::Compression;
 use std::path::Path;
 use std::process::{Command, Output};
 
@@ -220,10 +220,10 @@ fn the_shell_uses_the_cib_that_all_tools_use() {
     assert!(!shell.out(&["cibadmin", "-Q"]).contains("cli-prefer"));
 
     let file = shell.folder().join("cib.xml");
-    for packing in [Packing::Gzip, Packing::Bzip2, Packing::Xz] {
-        std::fs::write(&file, packing.pack(CIB.as_bytes()).unwrap()).unwrap();
+    for compression in [Compression::Gzip, Compression::Bzip2, Compression::Xz] {
+        std::fs::write(&file, compression.pack(CIB.as_bytes()).unwrap()).unwrap();
         assert!(shell.batch("resource move A n2").1 && shell.out(&["cibadmin", "-Q"]).contains("cli-prefer"));
-        assert_eq!(Packing::of_file(&file), Some(packing));
+        assert_eq!(Compression::of_file(&file), Some(compression));
     }
 }
 

@@ -1,7 +1,7 @@
 //! `metronome rehearse` on the files that administrators have, and on our own examples.
 
 use harness::sim::rehearsal::Rehearsal;
-use harness_tool::packing::Packing;
+use harness_tool::compression::Compression;
 use std::fs;
 use std::process::Command;
 
@@ -23,7 +23,7 @@ fn reports_and_backups_are_read_without_unpacking_them() {
         ("sos/a/pengine/pe-input-7", &old),
         ("sos/sos_commands/pacemaker/crm_report/n1/cib.xml", &new),
     ];
-    for (files, packing) in [(backup, Packing::Bzip2), (sos, Packing::Xz)] {
+    for (files, compression) in [(backup, Compression::Bzip2), (sos, Compression::Xz)] {
         let [directory, beside] = [(); 2].map(|()| tempfile::tempdir().unwrap());
         for (name, content) in files {
             let path = directory.path().join(name);
@@ -32,7 +32,7 @@ fn reports_and_backups_are_read_without_unpacking_them() {
         }
         let (mut tar, archive) = (tar::Builder::new(Vec::new()), beside.path().join("archive"));
         tar.append_dir_all(".", &directory).unwrap();
-        fs::write(&archive, packing.pack(&tar.into_inner().unwrap()).unwrap()).unwrap();
+        fs::write(&archive, compression.pack(&tar.into_inner().unwrap()).unwrap()).unwrap();
         for source in [directory.path(), &archive, "-".as_ref()] {
             let mut command = Command::new(env!("CARGO_BIN_EXE_metronome"));
             command.args(["rehearse", "--sample", "1", "--json"]).arg(source).stdin(fs::File::open(&archive).unwrap());

@@ -49,7 +49,7 @@ pub fn files(stream: impl Read, mut visit: impl FnMut(PathBuf, &mut dyn Read)) -
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::packing::Packing;
+    use crate::compression::Compression;
 
     fn archive(files: &[(&str, usize)]) -> Vec<u8> {
         let mut archive = tar::Builder::new(Vec::new());
@@ -73,9 +73,9 @@ mod tests {
 
     #[test]
     fn a_wrong_checksum_is_noticed() {
-        let mut packed = Packing::Gzip.pack(&archive(&[("a", 1)])).unwrap();
+        let mut packed = Compression::Gzip.pack(&archive(&[("a", 1)])).unwrap();
         let checksum = packed.len() - 8;
         packed[checksum] ^= 1;
-        assert!(files(Packing::Gzip.unpack(&packed[..]), |_, _| {}).is_err());
+        assert!(files(Compression::Gzip.unpack(&packed[..]), |_, _| {}).is_err());
     }
 }

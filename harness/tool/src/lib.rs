@@ -4,11 +4,11 @@
 
 #[doc(hidden)]
 pub mod archive;
+pub mod compression;
 pub mod file;
 #[doc(hidden)]
 pub mod help;
 pub mod options;
-pub mod packing;
 #[cfg(unix)]
 pub mod program;
 pub mod reading;

@@ -12,7 +12,7 @@ use std::os::unix::fs::MetadataExt;
 
 use cib_core::encoding;
 
-use crate::packing::Packing;
+use crate::compression::Compression;
 
 /// The largest size of a file after unpacking. Files of users and of the scheduler are smaller, but a compressed file
 /// can hold a thousand times its size.
@@ -40,8 +40,8 @@ pub fn bytes(name: impl AsRef<std::path::Path>) -> io::Result<Vec<u8>> {
 /// # Errors
 /// They are compressed and damaged.
 pub fn unpacked(bytes: Vec<u8>) -> io::Result<Vec<u8>> {
-    match Packing::of_content(&bytes) {
-        Some(packing) => whole(packing.unpack(&bytes[..])),
+    match Compression::of_content(&bytes) {
+        Some(compression) => whole(compression.unpack(&bytes[..])),
         None => Ok(bytes),
     }
 }
@@ -165,7 +165,8 @@ mod tests {
     #[test]
     fn what_was_packed_is_read_like_what_was_not() {
         let plain = b"<cib/>".repeat(1000);
-        let packed = [Packing::Gzip, Packing::Bzip2, Packing::Xz].map(|packing| packing.pack(&plain).unwrap());
+        let packed = [Compression::Gzip, Compression::Bzip2, Compression::Xz]
+            .map(|compression| compression.pack(&plain).unwrap());
         for packed in packed.into_iter().chain([plain.clone()]) {
             assert_eq!(unpacked(packed.clone()).unwrap(), plain);
             assert!(packed == plain || unpacked(packed[..packed.len() / 2].to_vec()).is_err());

@@ -2,7 +2,7 @@
 
 use super::{History, HistoryError, Input, Part, Place, logs};
 use harness_node::journal::{Entry, Filter, Reader};
-use harness_tool::packing::Packing;
+use harness_tool::compression::Compression;
 use harness_tool::reading;
 use std::fs;
 use std::io::{self, Read};
@@ -94,8 +94,8 @@ pub fn inputs(folder: &Path) -> Vec<Input> {
 fn time_of(path: &Path) -> Option<i64> {
     let file = fs::File::open(path).ok()?;
     let mut head = Vec::new();
-    let read = match Packing::of_file(path) {
-        Some(packing) => packing.unpack(file).take(HEAD).read_to_end(&mut head),
+    let read = match Compression::of_file(path) {
+        Some(compression) => compression.unpack(file).take(HEAD).read_to_end(&mut head),
         None => file.take(HEAD).read_to_end(&mut head),
     };
     read.ok()?;

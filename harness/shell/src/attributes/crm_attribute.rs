@@ -10,7 +10,7 @@ use harness_pattern::{Case, Pattern};
 
 use super::option_list;
 use super::places::{LookupError, Node, Pair, Place, node};
-use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
+use crate::cib_tools::tool::{Arguments, Environment, Finished};
 use crate::command_line::{Group, Opt, Takes, Tool, USAGE, flag, valued};
 use crate::failure::{BAD_DATA, Failure, MULTIPLE, NO_SUCH};
 use crate::output::Output;
@@ -80,7 +80,7 @@ pub const TOOL: Tool = Tool {
 
 /// `crm_attribute`.
 pub fn crm_attribute(args: &[String]) -> ExitCode {
-    run(args, &Surroundings::of_process()).exit()
+    run(args, &Environment::of_process()).exit()
 }
 
 fn failure<T>(text: impl ToString, code: u8) -> Result<T, Failure> {
@@ -97,13 +97,13 @@ impl From<LookupError> for Failure {
 }
 
 /// Runs the tool in this environment.
-pub(super) fn run(words: &[String], around: &Surroundings) -> Finished {
-    TOOL.run(words, around, |args, mut output| {
+pub(super) fn run(words: &[String], env: &Environment) -> Finished {
+    TOOL.run(words, env, |args, mut output| {
         if args.has("quiet") {
             output.set_quiet();
         }
-        let source = Source::of(around, args.value("socket"));
-        let mut call = Call { args, around, source, output: &mut output };
+        let source = Source::of(env, args.value("socket"));
+        let mut call = Call { args, env, source, output: &mut output };
         let result = call.carry_out();
         output.end(result)
     })
@@ -111,7 +111,7 @@ pub(super) fn run(words: &[String], around: &Surroundings) -> Finished {
 
 struct Call<'a> {
     args: &'a Arguments,
-    around: &'a Surroundings,
+    env: &'a Environment,
     source: Source,
     output: &'a mut Output,
 }
@@ -186,7 +186,7 @@ impl Call<'_> {
         match self.args.last(|name| matches!(name, "name" | "promotion")) {
             Some(("promotion", resource)) => {
                 let given = resource.filter(|resource| !resource.is_empty());
-                let resource = given.or(self.around.variable("OCF_RESOURCE_INSTANCE")).ok_or_else(|| {
+                let resource = given.or(self.env.variable("OCF_RESOURCE_INSTANCE")).ok_or_else(|| {
                     let text =
                         "-p/--promotion must be called from an OCF resource agent or with a resource ID specified";
                     Failure::usage(text)
@@ -228,7 +228,7 @@ impl Call<'_> {
     /// The node that is meant: from the command line, else from the agent's environment, else the one that runs here.
     fn node(&self) -> Result<Node, Failure> {
         let given = self.args.value("node").filter(|name| !matches!(*name, "" | "auto" | "localhost"));
-        let name = match (given.or(self.around.node_of_agent()), self.source.node()) {
+        let name = match (given.or(self.env.node_of_agent()), self.source.node()) {
             (Some(name), _) => name.to_owned(),
             (None, Some(live)) => {
                 let answer = live.status().map_err(|error| Failure::new(error.to_string(), error.code().exit()))?;
@@ -377,11 +377,11 @@ impl Call<'_> {
 
     /// The name under which a change is sent. Agents may write node attributes without quorum [CB-14.10].
     fn client(&self, place: &Place) -> &'static str {
-        let by_agent = self.around.variable("OCF_RESOURCE_INSTANCE").is_some();
+        let by_agent = self.env.variable("OCF_RESOURCE_INSTANCE").is_some();
         if !(by_agent && self.source.is_live() && matches!(place, Place::Permanent { .. })) {
             return TOOL.name;
         }
-        match self.around.variable("OCF_RESKEY_CRM_meta_role").map(str::to_ascii_lowercase).as_deref() {
+        match self.env.variable("OCF_RESKEY_CRM_meta_role").map(str::to_ascii_lowercase).as_deref() {
             Some("promoted" | "master") => agent_writes::PROMOTED_AGENT,
             _ => agent_writes::AGENT,
         }

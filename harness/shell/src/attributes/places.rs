@@ -222,7 +222,7 @@ fn remote(cib: &Document, name: &str) -> Option<Node> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cib_tools::tool::Surroundings;
+    use crate::cib_tools::tool::Environment;
 
     const CIB: &str = r##"<cib validate-with="pacemaker-3.9" epoch="1" num_updates="0" admin_epoch="0"><configuration><crm_config/>
 <nodes><node id="1" uname="One"><instance_attributes id="nodes-1"><nvpair id="nodes-1-site" name="site" value="a"/></instance_attributes></node></nodes>
@@ -231,9 +231,9 @@ mod tests {
 <status><node_state id="lost" uname="lost" remote_node="true"/></status></cib>"##;
 
     fn source() -> Source {
-        let environment = [("CIB_file".to_owned(), "-".to_owned())].into();
-        let around = Surroundings { environment, input: Some(CIB.to_owned()), ..Surroundings::default() };
-        Source::of(&around, None)
+        let variables = [("CIB_file".to_owned(), "-".to_owned())].into();
+        let env = Environment { variables, input: Some(CIB.to_owned()), ..Environment::default() };
+        Source::of(&env, None)
     }
 
     #[test]

@@ -8,7 +8,7 @@ use cib_core::rules::{TimeError, parse_milliseconds};
 
 use super::crm_attribute::run;
 use super::places::{LookupError, Place, node};
-use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
+use crate::cib_tools::tool::{Arguments, Environment, Finished};
 use crate::source::Source;
 
 const NODE: Opt = valued('N', "node", "NODE", "the node (default: the local node)");
@@ -97,30 +97,30 @@ pub const FAILCOUNT: Tool = Tool {
 
 /// `crm_standby`: the node attribute `standby`.
 pub fn crm_standby(args: &[String]) -> ExitCode {
-    serve(&STANDBY, args, &Surroundings::of_process(), 1, standby).exit()
+    serve(&STANDBY, args, &Environment::of_process(), 1, standby).exit()
 }
 
 /// `crm_master`: a promotion score, permanent unless `-l reboot` is given.
 pub fn crm_master(args: &[String]) -> ExitCode {
-    serve(&MASTER, args, &Surroundings::of_process(), 1, master).exit()
+    serve(&MASTER, args, &Environment::of_process(), 1, master).exit()
 }
 
 /// `crm_failcount`: how often a resource failed.
 pub fn crm_failcount(args: &[String]) -> ExitCode {
-    serve(&FAILCOUNT, args, &Surroundings::of_process(), USAGE, failcount).exit()
+    serve(&FAILCOUNT, args, &Environment::of_process(), USAGE, failcount).exit()
 }
 
 /// Reads the command line and carries it out. A usage error is printed with the help, and ends with `code`.
 fn serve(
     tool: &Tool,
     words: &[String],
-    around: &Surroundings,
+    env: &Environment,
     code: u8,
-    act: impl FnOnce(&Arguments, &Surroundings) -> Result<Finished, UsageError>,
+    act: impl FnOnce(&Arguments, &Environment) -> Result<Finished, UsageError>,
 ) -> Finished {
     let words = tool.unabbreviated(words);
     // These tools print errors before the help, so errors are handled here and everything else by the table.
-    let stderr = match tool.try_begin(&words).map(|(args, _)| act(&args, around)) {
+    let stderr = match tool.try_begin(&words).map(|(args, _)| act(&args, env)) {
         Ok(Ok(finished)) | Err(EarlyExit::Answered(finished)) => return finished,
         Ok(Err(text)) => format!("error: {text}\n"),
         Err(wrong) => wrong.finish("error").stderr,
@@ -136,12 +136,12 @@ fn passed(args: &Arguments, without: &[&str]) -> Vec<String> {
         .collect()
 }
 
-fn standby(args: &Arguments, around: &Surroundings) -> Result<Finished, UsageError> {
+fn standby(args: &Arguments, env: &Environment) -> Result<Finished, UsageError> {
     let attribute = |lifetime: &str, more: &[&str]| {
         let mut words = passed(args, &["lifetime"]);
         words.extend(["--name=standby".to_owned(), format!("--lifetime={lifetime}")]);
         words.extend(more.iter().map(|word| (*word).to_owned()));
-        run(&words, around)
+        run(&words, env)
     };
     if let Some(lifetime) = args.value("lifetime") {
         return Ok(attribute(lifetime, &[]));
@@ -162,14 +162,14 @@ fn standby(args: &Arguments, around: &Surroundings) -> Result<Finished, UsageErr
     })
 }
 
-fn master(args: &Arguments, around: &Surroundings) -> Result<Finished, UsageError> {
-    let resource = args.value("resource").or(around.variable("OCF_RESOURCE_INSTANCE")).ok_or(UsageError::NoResource)?;
+fn master(args: &Arguments, env: &Environment) -> Result<Finished, UsageError> {
+    let resource = args.value("resource").or(env.variable("OCF_RESOURCE_INSTANCE")).ok_or(UsageError::NoResource)?;
     let mut words = passed(args, &["resource"]);
     words.push(format!("--promotion={resource}"));
     if !args.has("lifetime") {
         words.push("--lifetime=forever".to_owned());
     }
-    Ok(run(&words, around))
+    Ok(run(&words, env))
 }
 
 /// An interval in milliseconds. Anything else counts as 0, with a warning.
@@ -185,7 +185,7 @@ fn interval(args: &Arguments, warnings: &mut String) -> u64 {
     }
 }
 
-fn failcount(args: &Arguments, around: &Surroundings) -> Result<Finished, UsageError> {
+fn failcount(args: &Arguments, env: &Environment) -> Result<Finished, UsageError> {
     let mut warnings = String::new();
     if args.value("update").is_some_and(|value| value != "0") {
         warnings.push_str("warning: a fail count can only be deleted, or set to 0, which is the same\n");
@@ -193,7 +193,7 @@ fn failcount(args: &Arguments, around: &Surroundings) -> Result<Finished, UsageE
     let (command, _) =
         args.last(|name| matches!(name, "query" | "delete" | "update")).ok_or(UsageError::MissingCommand)?;
     let resource = args.value("resource").filter(|id| !id.is_empty()).ok_or(UsageError::MissingResource)?;
-    let source = Source::of(around, args.value("socket"));
+    let source = Source::of(env, args.value("socket"));
     let local = || source.node().and_then(|live| live.status().ok()).map(|report| report.name);
     let of = args.value("node").map(str::to_owned).or_else(local).ok_or(UsageError::MissingNode)?;
     let operation = args.value("operation").map(|name| (name.to_owned(), interval(args, &mut warnings)));
@@ -211,7 +211,7 @@ fn failcount(args: &Arguments, around: &Surroundings) -> Result<Finished, UsageE
         }
         words.extend(args.value("socket").map(|path| format!("--socket={path}")));
         words.extend(args.has("quiet").then(|| "--quiet".to_owned()));
-        let finished = crate::resources::run_crm_resource(&words, around);
+        let finished = crate::resources::run_crm_resource(&words, env);
         return Ok(Finished { stderr: warnings + &finished.stderr, ..finished });
     }
     let counts = node(&source, &of).and_then(|node| match node {
@@ -278,9 +278,9 @@ mod tests {
     #[test]
     fn errors_of_usage_come_with_the_help() {
         let words = |words: &[&str]| words.iter().map(|&word| word.to_owned()).collect::<Vec<_>>();
-        let finished = serve(&FAILCOUNT, &words(&["--que"]), &Surroundings::default(), USAGE, failcount);
+        let finished = serve(&FAILCOUNT, &words(&["--que"]), &Environment::default(), USAGE, failcount);
         assert_eq!((finished.stderr.as_str(), finished.code), ("error: resource name required\n", USAGE));
         assert!(finished.stdout.starts_with("\nUsage:\n  crm_failcount"), "{}", finished.stdout);
-        assert_eq!(serve(&STANDBY, &words(&["--nosuch"]), &Surroundings::default(), 1, standby).code, 1);
+        assert_eq!(serve(&STANDBY, &words(&["--nosuch"]), &Environment::default(), 1, standby).code, 1);
     }
 }

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use super::legacy_query::LegacyQuery;
-use super::tool::{Arguments, Finished, Report, Surroundings, Unreadable};
+use super::tool::{Arguments, Environment, Finished, Report, Unreadable};
 use crate::daemons::FEATURES;
 use crate::source::{Source, Unavailable};
 use cib_core::acl::{self, Marking};
@@ -83,17 +83,17 @@ const DANGEROUS: &str = "The supplied command is considered dangerous. To preven
 
 /// `cibadmin`: query and change a CIB.
 pub fn cibadmin(args: &[String]) -> ExitCode {
-    run(args, &Surroundings::of_process()).exit()
+    run(args, &Environment::of_process()).exit()
 }
 
 /// Runs the tool in this environment.
-pub(super) fn run(args: &[String], around: &Surroundings) -> Finished {
-    TOOL.run(&TOOL.unabbreviated(args), around, |args, output| Call { args, around }.run(Report::on(TOOL.name, output)))
+pub(super) fn run(args: &[String], env: &Environment) -> Finished {
+    TOOL.run(&TOOL.unabbreviated(args), env, |args, output| Call { args, env }.run(Report::on(TOOL.name, output)))
 }
 
 struct Call<'a> {
     args: &'a Arguments,
-    around: &'a Surroundings,
+    env: &'a Environment,
 }
 
 impl Call<'_> {
@@ -175,13 +175,13 @@ impl Call<'_> {
             (format!("Couldn't parse input from {source}"), 65)
         };
         if let Some(file) = self.args.value("xml-file") {
-            return self.around.document(file).map(Some).map_err(|error| unparsable(file, error));
+            return self.env.document(file).map(Some).map_err(|error| unparsable(file, error));
         }
         if let Some(text) = self.args.value("xml-text") {
             return Document::parse(text).map(Some).map_err(|error| unparsable("input string", Unreadable::Xml(error)));
         }
         if self.args.has("xml-pipe") {
-            return self.around.document("-").map(Some).map_err(|error| unparsable("stdin", error));
+            return self.env.document("-").map(Some).map_err(|error| unparsable("stdin", error));
         }
         let xpath = scope.is_some_and(|(kind, _)| kind == "xpath");
         match command {
@@ -226,7 +226,7 @@ impl Call<'_> {
             request = request.options(option);
         }
         request.client = Some("cibadmin".into());
-        request.user = self.args.value("user").or(self.around.variable("CIB_user")).map(str::to_owned);
+        request.user = self.args.value("user").or(self.env.variable("CIB_user")).map(str::to_owned);
         request.groups = request.user.as_deref().map_or_else(Vec::new, groups_of);
         let whole = |input: &&mut Document| input.name(input.root()) == "cib";
         let replaced = request.input.as_mut().filter(|_| operation == Operation::Replace).filter(whole);
@@ -246,11 +246,11 @@ impl Call<'_> {
     ) -> Finished {
         let seconds =
             self.args.value("timeout").and_then(cib_core::rules::parse_integer).and_then(|n| u64::try_from(n).ok());
-        let mut around = self.around.clone();
+        let mut env = self.env.clone();
         if let Some(user) = self.args.value("user").filter(|_| show.is_none()) {
-            around.environment.insert("CIB_user".to_owned(), user.to_owned());
+            env.variables.insert("CIB_user".to_owned(), user.to_owned());
         }
-        let source = match (Source::of(&around, self.args.value("socket")), seconds) {
+        let source = match (Source::of(&env, self.args.value("socket")), seconds) {
             (Source::Node(live), Some(seconds @ 1..)) => Source::Node(live.with_timeout(Duration::from_secs(seconds))),
             (source, _) => source,
         };
@@ -328,14 +328,14 @@ fn perform(source: &Source, request: &Request) -> Result<CibResponse, Unavailabl
 /// Wraps new elements in their section, which is created if necessary [CB-15.7].
 fn placed(request: Request) -> Request {
     let Some(input) = &request.input else { return request };
-    let around: &[&str] = match input.name(input.root()) {
+    let env: &[&str] = match input.name(input.root()) {
         _ if input.children(input.root()).next().is_none() => return request,
         "configuration" | "status" => &[],
         name if name != "cib" && cib::is_section(name) => &["configuration"],
         _ => return request,
     };
     let mut whole = Document::new("cib");
-    let parent = around.iter().fold(whole.root(), |at, name| whole.append(at, name));
+    let parent = env.iter().fold(whole.root(), |at, name| whole.append(at, name));
     whole.copy(parent, input, input.root());
     request.input(whole)
 }

@@ -8,12 +8,12 @@ use std::path::Path;
 use cib_core::schema;
 use cib_core::xml::{Document, Limits};
 
-use super::tool::{Finished, Surroundings};
+use super::tool::{Environment, Finished};
 
-fn run(program: &str, args: &[String], around: &Surroundings) -> Finished {
+fn run(program: &str, args: &[String], env: &Environment) -> Finished {
     match program {
-        "cibadmin" => super::cibadmin::run(args, around),
-        "crm_diff" => super::crm_diff::run(args, around),
+        "cibadmin" => super::cibadmin::run(args, env),
+        "crm_diff" => super::crm_diff::run(args, env),
         other => panic!("the corpus calls {other}"),
     }
 }
@@ -66,19 +66,19 @@ fn expected(dir: &Path, name: &str, before: &str) -> Case {
 fn found(dir: &Path, name: &str, work: &Path, before: &str) -> Case {
     let line = fs::read_to_string(dir.join(format!("{name}.op"))).expect("an operation");
     let mut words = line.trim_end_matches('\n').split(' ').map(str::to_owned).peekable();
-    let mut environment = BTreeMap::new();
+    let mut variables = BTreeMap::new();
     if !before.is_empty() {
         fs::write(work, before).expect("a work file");
-        environment.insert("CIB_file".to_owned(), work.display().to_string());
+        variables.insert("CIB_file".to_owned(), work.display().to_string());
     }
     while let Some((key, value)) = words.peek().and_then(|w| w.split_once('=')) {
-        environment.insert(key.to_owned(), value.to_owned());
+        variables.insert(key.to_owned(), value.to_owned());
         words.next();
     }
     let program = words.next().expect("a program");
     let args: Vec<String> = words.collect();
-    let around = Surroundings { environment, directory: dir.to_owned(), input: Some(String::new()) };
-    let finished = run(&program, &args, &around);
+    let env = Environment { variables, directory: dir.to_owned(), input: Some(String::new()) };
+    let finished = run(&program, &args, &env);
     let out = if before.is_empty() { String::new() } else { fs::read_to_string(work).expect("the work file") };
     let plain = finished.code == 0 && finished.stderr.is_empty();
     let err = if plain { String::new() } else { format!("{}\n{}", finished.code, finished.stderr) };

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use super::tool::{Arguments, Finished, Report, Surroundings, Unreadable};
+use super::tool::{Arguments, Environment, Finished, Report, Unreadable};
 use crate::command_line::{Group, Opt, Tool, flag, valued};
 use cib_core::patch::{Ordered, Patch, diff, diff_without_version};
 use cib_core::xml::Document;
@@ -37,18 +37,18 @@ pub const TOOL: Tool = Tool {
 
 /// `crm_diff`: compare two CIBs, or apply a patch.
 pub fn crm_diff(args: &[String]) -> ExitCode {
-    run(args, &Surroundings::of_process()).exit()
+    run(args, &Environment::of_process()).exit()
 }
 
 /// Runs the tool in this environment.
-pub(super) fn run(args: &[String], around: &Surroundings) -> Finished {
-    TOOL.run(args, around, |args, output| work(args, around, Report::on(TOOL.name, output)))
+pub(super) fn run(args: &[String], env: &Environment) -> Finished {
+    TOOL.run(args, env, |args, output| work(args, env, Report::on(TOOL.name, output)))
 }
 
 /// Reads a document from a string or a file, whichever is given, or from standard input if that is allowed.
 fn document(
     args: &Arguments,
-    around: &Surroundings,
+    env: &Environment,
     report: &mut Report,
     [text, file]: [&str; 2],
 ) -> Option<Result<Document, ()>> {
@@ -60,17 +60,17 @@ fn document(
         (text, read)
     } else {
         let file = if args.has("stdin") { "-" } else { args.value(file)? };
-        (file, around.document(file))
+        (file, env.document(file))
     };
     Some(read.map_err(|error| report.unreadable(name, &error)))
 }
 
-fn work(args: &Arguments, around: &Surroundings, mut report: Report) -> Finished {
+fn work(args: &Arguments, env: &Environment, mut report: Report) -> Finished {
     let (cib, no_version) = (args.has("cib"), args.has("no-version"));
     if cib && no_version {
         return report.refuse("-u/--no-version incompatible with -c/--cib", 64);
     }
-    let Some(old) = document(args, around, &mut report, ["original-string", "original"]) else {
+    let Some(old) = document(args, env, &mut report, ["original-string", "original"]) else {
         return report.refuse("Either --original or --original-string must be specified", 64);
     };
     let patch = args.value("patch").filter(|_| args.value("new-string").is_none());
@@ -79,7 +79,7 @@ fn work(args: &Arguments, around: &Surroundings, mut report: Report) -> Finished
     }
     let Ok(old) = old else { return report.refuse("Failed to parse original XML", 65) };
     if let Some(file) = patch {
-        let Ok(patch) = around.document(file).inspect_err(|error| report.unreadable(file, error)) else {
+        let Ok(patch) = env.document(file).inspect_err(|error| report.unreadable(file, error)) else {
             return report.refuse("Failed to parse patch XML", 65);
         };
         if no_version {
@@ -87,7 +87,7 @@ fn work(args: &Arguments, around: &Surroundings, mut report: Report) -> Finished
         }
         return apply(report, old, &Patch::from_pacemaker(patch), cib);
     }
-    let Some(Ok(new)) = document(args, around, &mut report, ["new-string", "new"]) else {
+    let Some(Ok(new)) = document(args, env, &mut report, ["new-string", "new"]) else {
         return report.refuse("Failed to parse new XML", 65);
     };
     let patch = if no_version {

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use cib_core::rules::{CheckError, DateTime, Effect, Rules};
 use cib_core::xml::{Document, Limits};
 
-use super::tool::{Arguments, Finished, Surroundings};
+use super::tool::{Arguments, Environment, Finished};
 use crate::command_line::{Group, Opt, Tool, USAGE, flag, valued};
 use crate::failure::BAD_DATA;
 use crate::output::Output;
@@ -35,32 +35,32 @@ pub const TOOL: Tool = Tool {
 
 /// `crm_rule`: evaluate rules of a CIB.
 pub fn crm_rule(args: &[String]) -> ExitCode {
-    run(args, &Surroundings::of_process(), &local_now()).exit()
+    run(args, &Environment::of_process(), &local_now()).exit()
 }
 
-fn run(words: &[String], around: &Surroundings, now: &DateTime) -> Finished {
-    TOOL.run(words, around, |args, mut output| match check(args, around, now, &mut output) {
+fn run(words: &[String], env: &Environment, now: &DateTime) -> Finished {
+    TOOL.run(words, env, |args, mut output| match check(args, env, now, &mut output) {
         Ok(code) => output.finish(code),
         Err((text, code)) => output.refuse(&text, code),
     })
 }
 
 /// Reads the document: the given text, standard input, or the CIB that all tools use.
-fn read(args: &Arguments, around: &Surroundings) -> Result<Document, (String, u8)> {
+fn read(args: &Arguments, env: &Environment) -> Result<Document, (String, u8)> {
     match args.value("xml-text") {
-        Some("-") => around.document("-").map_err(|_| ("Couldn't parse input from STDIN".to_owned(), BAD_DATA)),
+        Some("-") => env.document("-").map_err(|_| ("Couldn't parse input from STDIN".to_owned(), BAD_DATA)),
         Some(text) => {
             let wrong = |_| (format!("Couldn't parse input string: {text}"), BAD_DATA);
             Document::parse_with(text, &Limits::file()).map_err(wrong)
         }
-        None => Source::of(around, args.value("socket"))
+        None => Source::of(env, args.value("socket"))
             .read()
             .map_err(|error| (format!("CIB query failed: {}", error.reason()), error.code().exit())),
     }
 }
 
 /// Checks each rule. Returns the exit code.
-fn check(args: &Arguments, around: &Surroundings, now: &DateTime, output: &mut Output) -> Result<u8, (String, u8)> {
+fn check(args: &Arguments, env: &Environment, now: &DateTime, output: &mut Output) -> Result<u8, (String, u8)> {
     if !args.has("check") {
         return Err(("No mode operation given".to_owned(), USAGE));
     }
@@ -73,7 +73,7 @@ fn check(args: &Arguments, around: &Surroundings, now: &DateTime, output: &mut O
             DateTime::parse(text, now).map_err(|_| (format!("Invalid date specified: '{text}'"), BAD_DATA))?
         }
     };
-    let doc = read(args, around)?;
+    let doc = read(args, env)?;
     let rules = Rules::new(&doc);
     let ids = args.options.iter().filter(|(name, _)| *name == "rule").filter_map(|(_, id)| id.as_deref());
     let verdicts: Vec<Verdict> = ids.map(|id| Verdict::of(&rules, id, &date, now)).collect();
@@ -129,8 +129,8 @@ mod tests {
 
     fn run(args: &[&str]) -> Finished {
         let args: Vec<String> = args.iter().chain(&["-X", "-"]).map(|arg| (*arg).to_owned()).collect();
-        let around = Surroundings { input: Some(CIB.to_owned()), ..Surroundings::default() };
-        super::run(&args, &around, &DateTime::from_epoch(1_590_000_000, 0))
+        let env = Environment { input: Some(CIB.to_owned()), ..Environment::default() };
+        super::run(&args, &env, &DateTime::from_epoch(1_590_000_000, 0))
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use super::checker::{self, Verdict};
-use super::tool::{Arguments, Finished, Surroundings, Unreadable};
+use super::tool::{Arguments, Environment, Finished, Unreadable};
 use crate::command_line::{Group, Opt, Tool, flag, valued};
 use crate::failure::BAD_DATA;
 use crate::output::Output;
@@ -48,27 +48,27 @@ type Failure = (String, u8);
 
 /// `crm_verify`: check a configuration.
 pub fn crm_verify(args: &[String]) -> ExitCode {
-    run(args, &Surroundings::of_process()).exit()
+    run(args, &Environment::of_process()).exit()
 }
 
 /// Runs the tool in this environment.
-pub(super) fn run(words: &[String], around: &Surroundings) -> Finished {
-    TOOL.run(words, around, |args, mut output| match verify(args, around, &mut output) {
+pub(super) fn run(words: &[String], env: &Environment) -> Finished {
+    TOOL.run(words, env, |args, mut output| match verify(args, env, &mut output) {
         Ok(code) => output.finish(code),
         Err((text, code)) => output.refuse(&text, code),
     })
 }
 
 /// Reads the configuration. Returns a name for it, too.
-fn read(args: &Arguments, around: &Surroundings) -> Result<(String, Document), Failure> {
+fn read(args: &Arguments, env: &Environment) -> Result<(String, Document), Failure> {
     let (name, read) = if let Some(file) = args.value("xml-file") {
-        (file, around.document(file))
+        (file, env.document(file))
     } else if let Some(text) = args.value("xml-text") {
         ("text", Document::parse_with(text, &Limits::file()).map_err(Unreadable::Xml))
     } else if args.has("xml-pipe") {
-        ("-", around.document("-"))
+        ("-", env.document("-"))
     } else {
-        return present(args, around);
+        return present(args, env);
     };
     let named = if name == "-" { "standard input" } else { name };
     let doc = read.map_err(|error| {
@@ -80,14 +80,14 @@ fn read(args: &Arguments, around: &Surroundings) -> Result<(String, Document), F
 
 /// Reads the CIB that all tools use. It is not an error if it does not follow its schema, because this tool is there to
 /// say so.
-fn present(args: &Arguments, around: &Surroundings) -> Result<(String, Document), Failure> {
-    let source = Source::of(around, args.value("socket"));
+fn present(args: &Arguments, env: &Environment) -> Result<(String, Document), Failure> {
+    let source = Source::of(env, args.value("socket"));
     let name = |source: &Source| if source.is_live() { "the running cluster" } else { "the CIB" }.to_owned();
     match source.read() {
         Ok(doc) => Ok((name(&source), doc)),
         Err(Unavailable::Invalid { file }) => {
             let doc =
-                around.document(&file).map_err(|error| (format!("Verification failed: {file}: {error}"), BAD_DATA))?;
+                env.document(&file).map_err(|error| (format!("Verification failed: {file}: {error}"), BAD_DATA))?;
             Ok((file, doc))
         }
         Err(_) if source.is_live() && !args.has("live-check") => {
@@ -98,14 +98,14 @@ fn present(args: &Arguments, around: &Surroundings) -> Result<(String, Document)
 }
 
 /// Checks the configuration and prints what is wrong. Returns the exit code.
-fn verify(args: &Arguments, around: &Surroundings, output: &mut Output) -> Result<u8, Failure> {
-    let (name, mut doc) = read(args, around)?;
+fn verify(args: &Arguments, env: &Environment, output: &mut Output) -> Result<u8, Failure> {
+    let (name, mut doc) = read(args, env)?;
     let root = doc.name(doc.root());
     if root != "cib" {
         return Err((format!("Input is not a CIB (outermost element is {root} not cib)"), BAD_DATA));
     }
     if let Some(file) = args.value("save-xml") {
-        write_configuration(around.path(file), doc.write()).map_err(|error| (format!("{file}: {error}"), 73))?;
+        write_configuration(env.path(file), doc.write()).map_err(|error| (format!("{file}: {error}"), 73))?;
     }
     if doc.child(doc.root(), "status").is_none() {
         checker::add_states(&mut doc);
@@ -132,7 +132,7 @@ fn verify(args: &Arguments, around: &Surroundings, output: &mut Output) -> Resul
     }
     faults.iter().filter(|_| !quiet).for_each(|fault| output.complain(&format!("error: {fault}")));
     if is_text && verbosity > 0 && args.has("live-check") {
-        let source = Source::of(around, args.value("socket"));
+        let source = Source::of(env, args.value("socket"));
         let mut risks = source.node().map(|live| harness_client::risks::of(&doc, Some(live))).unwrap_or_default();
         // The others do not change the verdict.
         risks.faults.retain(|it| !faults.contains(it));
@@ -163,7 +163,7 @@ mod tests {
 
     fn verify(text: &str, more: &[&str]) -> (u8, String) {
         let args: Vec<String> = ["-X", text].iter().chain(more).map(|&arg| arg.to_owned()).collect();
-        let finished = run(&args, &Surroundings::default());
+        let finished = run(&args, &Environment::default());
         assert_eq!(finished.stdout, "");
         (finished.code, finished.stderr)
     }
@@ -216,10 +216,9 @@ mod tests {
 
     #[test]
     fn without_an_input_the_present_cib_is_checked() {
-        let environment = [("CIB_file".to_owned(), "-".to_owned())].into();
-        let around =
-            Surroundings { environment, input: Some(SOUND.replace("uname", "name")), ..Surroundings::default() };
-        assert_eq!(run(&[], &around).code, 78);
-        assert_eq!(run(&["-L".to_owned()], &Surroundings { input: Some(SOUND.to_owned()), ..around }).code, 0);
+        let variables = [("CIB_file".to_owned(), "-".to_owned())].into();
+        let env = Environment { variables, input: Some(SOUND.replace("uname", "name")), ..Environment::default() };
+        assert_eq!(run(&[], &env).code, 78);
+        assert_eq!(run(&["-L".to_owned()], &Environment { input: Some(SOUND.to_owned()), ..env }).code, 0);
     }
 }

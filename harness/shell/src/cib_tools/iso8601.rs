@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use cib_core::rules::{DateStyle, DateTime, IsoDuration, Period};
 
-use super::tool::{Arguments, Finished, Surroundings};
+use super::tool::{Arguments, Environment, Finished};
 use crate::output::Output;
 use harness_client::clock::local_now;
 
@@ -38,12 +38,12 @@ pub const TOOL: Tool = Tool {
 
 /// `iso8601`: parse and show dates, durations and intervals.
 pub fn iso8601(args: &[String]) -> ExitCode {
-    run(args, &Surroundings::of_process(), &local_now()).exit()
+    run(args, &Environment::of_process(), &local_now()).exit()
 }
 
-fn run(words: &[String], around: &Surroundings, now: &DateTime) -> Finished {
+fn run(words: &[String], env: &Environment, now: &DateTime) -> Finished {
     // Results before an error are still shown.
-    TOOL.run(words, around, |args, mut output| match results(args, now, &mut output) {
+    TOOL.run(words, env, |args, mut output| match results(args, now, &mut output) {
         Ok(code) => output.finish(code),
         Err(error) => output.refuse(&error.to_string(), 2),
     })
@@ -157,7 +157,7 @@ mod tests {
 
     fn run(args: &[&str]) -> (String, String, u8) {
         let args: Vec<String> = args.iter().map(|arg| (*arg).to_owned()).collect();
-        let finished = super::run(&args, &Surroundings::default(), &DateTime::from_epoch(1_000_000_000, 3600));
+        let finished = super::run(&args, &Environment::default(), &DateTime::from_epoch(1_000_000_000, 3600));
         (finished.stdout, finished.stderr, finished.code)
     }
 

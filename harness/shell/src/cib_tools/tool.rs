@@ -16,29 +16,28 @@ use harness_tool::reading;
 
 /// The environment of a tool: variables, working directory and standard input. Tests supply their own.
 #[derive(Clone, Debug, Default)]
-#[doc(alias = "environment")]
-pub struct Surroundings {
+pub struct Environment {
     /// Environment variables.
-    pub environment: BTreeMap<String, String>,
+    pub variables: BTreeMap<String, String>,
     /// The directory that relative file names start from.
     pub directory: PathBuf,
     /// Standard input, if it is not to be read from the process.
     pub input: Option<String>,
 }
 
-impl Surroundings {
+impl Environment {
     /// The environment of this process.
     pub fn of_process() -> Self {
         // Variables that are not UTF-8 are useless but must not be left out: without `CIB_file`, a tool would use the
         // running cluster.
         let text = |text: OsString| text.to_string_lossy().into_owned();
-        let environment = std::env::vars_os().map(|(name, value)| (text(name), text(value))).collect();
-        Surroundings { environment, directory: PathBuf::from("."), input: None }
+        let variables = std::env::vars_os().map(|(name, value)| (text(name), text(value))).collect();
+        Environment { variables, directory: PathBuf::from("."), input: None }
     }
 
     /// An environment variable that is not empty.
     pub fn variable(&self, name: &str) -> Option<&str> {
-        self.environment.get(name).map(String::as_str).filter(|value| !value.is_empty())
+        self.variables.get(name).map(String::as_str).filter(|value| !value.is_empty())
     }
 
     /// The node whose attributes the calling agent uses.
@@ -95,7 +94,7 @@ pub struct Finished {
 
 impl Finished {
     /// Writes standard output to the file of `--output-to`, if there is one; `-` means standard output.
-    pub fn sent_to(self, file: Option<&str>, tool: &str, around: &Surroundings) -> Finished {
+    pub fn sent_to(self, file: Option<&str>, tool: &str, env: &Environment) -> Finished {
         let Some(file) = file.filter(|file| *file != "-") else { return self };
         // The status holds no passwords, and is there for others, such as a web server.
         let write = match tool {
@@ -103,7 +102,7 @@ impl Finished {
             "crm_mon" => write_in_place,
             _ => write_configuration,
         };
-        match write(around.path(file), &self.stdout) {
+        match write(env.path(file), &self.stdout) {
             Ok(()) => Finished { stdout: String::new(), ..self },
             Err(e) => Finished { stdout: String::new(), stderr: format!("{tool}: {file}: {e}\n"), code: 73 },
         }

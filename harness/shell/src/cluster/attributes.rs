@@ -1,6 +1,6 @@
 //! `attrd_updater`: transient attributes of nodes, on a running node. Agents use it to report their state [RA-2.10].
 
-use crate::cib_tools::tool::{Arguments, Surroundings};
+use crate::cib_tools::tool::{Arguments, Environment};
 use crate::command_line::{Group, Opt, Tool, USAGE, flag, valued};
 use crate::failure::{BAD_DATA, Failure, NO_CLUSTER, NO_SUCH};
 use crate::output::Output;
@@ -61,16 +61,16 @@ impl From<ClientError> for Failed {
 
 /// `attrd_updater`.
 pub fn attrd_updater(args: &[String]) -> ExitCode {
-    let around = Surroundings::of_process();
-    TOOL.run(args, &around, |args, mut output| {
+    let env = Environment::of_process();
+    TOOL.run(args, &env, |args, mut output| {
         let live = NodeClient::at(args.value("socket"));
-        let result = serve(args, &around, &live, &mut output);
+        let result = serve(args, &env, &live, &mut output);
         output.end(result.map_err(|Failed(text, code)| Failure::new(text, code)))
     })
     .exit()
 }
 
-fn serve(args: &Arguments, around: &Surroundings, live: &NodeClient, output: &mut Output) -> Result<(), Failed> {
+fn serve(args: &Arguments, env: &Environment, live: &NodeClient, output: &mut Output) -> Result<(), Failed> {
     for (option, value) in &args.options {
         check_text(&format!("--{option}"), value.as_deref().unwrap_or_default())
             .map_err(|error| Failed(error.to_string(), BAD_DATA))?;
@@ -99,7 +99,7 @@ fn serve(args: &Arguments, around: &Surroundings, live: &NodeClient, output: &mu
     }
     match (command, delay_ms) {
         ("query", _) if args.has("all") => show(live, name, None, output),
-        ("query", _) => show(live, name, Some(node(args, around, live)?), output),
+        ("query", _) => show(live, name, Some(node(args, env, live)?), output),
         ("update-delay" | "update-both", None) => Err(usage(&format!("--{command} needs --delay"))),
         ("update-delay", Some(delay_ms)) => order(Change::UpdateDelay { name: name.to_owned(), delay_ms }),
         _ => {
@@ -109,7 +109,7 @@ fn serve(args: &Arguments, around: &Surroundings, live: &NodeClient, output: &mu
                 private: args.has("private"),
                 utilization: args.has("utilization"),
                 set: args.value("set").map(str::to_owned),
-                ..Update::new(name, value, &node(args, around, live)?)
+                ..Update::new(name, value, &node(args, env, live)?)
             };
             match pattern {
                 Some(pattern) => order(Change::UpdateMatching { pattern: pattern.to_owned(), update }),
@@ -138,9 +138,9 @@ fn show(live: &NodeClient, name: &str, of: Option<String>, output: &mut Output) 
 }
 
 /// The node that is meant: from the command line, else from the agent's environment, else the one that is asked.
-fn node(args: &Arguments, around: &Surroundings, live: &NodeClient) -> Result<String, Failed> {
+fn node(args: &Arguments, env: &Environment, live: &NodeClient) -> Result<String, Failed> {
     let given = args.value("node").filter(|name| !matches!(*name, "" | "localhost"));
-    match given.or(around.node_of_agent()) {
+    match given.or(env.node_of_agent()) {
         Some(name) => Ok(name.to_owned()),
         None => Ok(live.status()?.name),
     }

@@ -1,7 +1,7 @@
 //! `stonith_admin` on a running node: fence devices, the history of fencing, and fencing by hand.
 
 use super::devices;
-use crate::cib_tools::tool::{Arguments, Report as Output, STATUS_API, Surroundings, escape};
+use crate::cib_tools::tool::{Arguments, Environment, Report as Output, STATUS_API, escape};
 use crate::command_line::{Group, Opt, Tool, flag, valued};
 use crate::failure::{Failure, TOO_LATE};
 use agents::fencer::FenceResult;
@@ -115,8 +115,8 @@ const ACTIONS: &[&str] = &[
 
 /// `stonith_admin`.
 pub fn stonith_admin(args: &[String]) -> ExitCode {
-    let around = Surroundings::of_process();
-    TOOL.run(args, &around, |args, output| {
+    let env = Environment::of_process();
+    TOOL.run(args, &env, |args, output| {
         let mut output = Output::on(TOOL.name, output).of_api(STATUS_API);
         let result = carry_out(args, &mut output);
         output.end(result)

@@ -1,6 +1,6 @@
 //! `crm_node` on a running node: its name and id, the nodes of its cluster, and removing a node that is gone for good.
 
-use crate::cib_tools::tool::{Arguments, Report, STATUS_API, Surroundings, escape};
+use crate::cib_tools::tool::{Arguments, Environment, Report, STATUS_API, escape};
 use crate::command_line::{Group, Opt, Tool, flag, valued};
 use crate::failure::{Failure, NO_SUCH, UNSAFE};
 use cib_core::cib::{Operation, Request as CibRequest};
@@ -38,8 +38,8 @@ pub const TOOL: Tool = Tool {
 
 /// `crm_node`: show the local node, and its cluster.
 pub fn crm_node(args: &[String]) -> ExitCode {
-    let around = Surroundings::of_process();
-    TOOL.run(args, &around, |args, output| {
+    let env = Environment::of_process();
+    TOOL.run(args, &env, |args, output| {
         let mut output = Report::on(TOOL.name, output).of_api(STATUS_API);
         let result = carry_out(args, &mut output);
         output.end(result)

@@ -5,7 +5,7 @@ mod parser;
 
 pub(crate) use parser::{Known, read};
 
-use super::cib_tools::tool::{Arguments, Finished, Surroundings};
+use super::cib_tools::tool::{Arguments, Environment, Finished};
 use super::output::{Form, Output};
 use clap::{Arg, ArgAction};
 use std::fmt::Write;
@@ -355,21 +355,21 @@ impl Tool {
     pub(super) fn run(
         &self,
         words: &[String],
-        around: &Surroundings,
+        env: &Environment,
         act: impl FnOnce(&Arguments, Output) -> Finished,
     ) -> Finished {
-        self.try_run(words, around, act).unwrap_or_else(|exit| exit.finish(self.name))
+        self.try_run(words, env, act).unwrap_or_else(|exit| exit.finish(self.name))
     }
 
     /// Like [`Tool::run`], for tools that word the errors differently.
     pub(super) fn try_run(
         &self,
         words: &[String],
-        around: &Surroundings,
+        env: &Environment,
         act: impl FnOnce(&Arguments, Output) -> Finished,
     ) -> Result<Finished, EarlyExit> {
         let (args, output) = self.try_begin(words)?;
-        Ok(act(&args, output).sent_to(args.value("output-to"), self.name, around))
+        Ok(act(&args, output).sent_to(args.value("output-to"), self.name, env))
     }
 }
 

@@ -6,7 +6,7 @@ use cib_core::encoding;
 use harness_client::history::History;
 use harness_client::{ClientError, NodeClient};
 use harness_sim::rehearsal::{is_same_ring, read_xml};
-use harness_tool::packing::Packing;
+use harness_tool::compression::Compression;
 use harness_tool::{archive, reading};
 use std::cmp::Reverse;
 use std::fs::{self, File};
@@ -82,8 +82,8 @@ fn peek<R: Read>(mut stream: R) -> io::Result<(Vec<u8>, impl Read + use<R>)> {
 
 fn unpacked<'a>(stream: impl Read + 'a) -> io::Result<Box<dyn Read + 'a>> {
     let (head, stream) = peek(stream)?;
-    Ok(match Packing::of_content(&head) {
-        Some(packing) => packing.unpack(stream),
+    Ok(match Compression::of_content(&head) {
+        Some(compression) => compression.unpack(stream),
         None => Box::new(stream),
     })
 }

@@ -5,7 +5,7 @@ use super::command_line::{Group, Tool, USAGE, flag};
 use super::crm_resource;
 use super::crmadmin::configured;
 use super::output::Output;
-use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
+use crate::cib_tools::tool::{Arguments, Environment, Finished};
 use crate::failure::{BAD_DATA, EXISTS, Failure, NO_SUCH};
 use crate::source::Source;
 use agents::process::Places;
@@ -54,12 +54,12 @@ pub const TOOL: Tool = Tool {
 
 /// `cibsecret`.
 pub fn cibsecret(args: &[String]) -> ExitCode {
-    run(args, &Surroundings::of_process(), Places::default().secrets_dir).exit()
+    run(args, &Environment::of_process(), Places::default().secrets_dir).exit()
 }
 
-fn run(words: &[String], around: &Surroundings, folder: PathBuf) -> Finished {
-    TOOL.run(words, around, |args, output| {
-        let mut secrets = Secrets { args, around, folder, output };
+fn run(words: &[String], env: &Environment, folder: PathBuf) -> Finished {
+    TOOL.run(words, env, |args, output| {
+        let mut secrets = Secrets { args, env, folder, output };
         match secrets.carry_out() {
             Err(Failure { text, code, .. }) if code != USAGE && !text.is_empty() => {
                 secrets.output.complain(&text);
@@ -73,7 +73,7 @@ fn run(words: &[String], around: &Surroundings, folder: PathBuf) -> Finished {
 /// A call of the tool.
 struct Secrets<'a> {
     args: &'a Arguments,
-    around: &'a Surroundings,
+    env: &'a Environment,
     /// The directory for secrets on this node, with a directory for each resource.
     folder: PathBuf,
     output: Output,
@@ -132,7 +132,7 @@ impl Secrets<'_> {
     }
 
     fn has_program(&self, name: &str) -> bool {
-        let path = self.around.variable("PATH").unwrap_or_default();
+        let path = self.env.variable("PATH").unwrap_or_default();
         path.split(':').any(|folder| Path::new(folder).join(name).is_file())
     }
 
@@ -144,7 +144,7 @@ impl Secrets<'_> {
     fn resource(&self, words: &[&str]) -> Finished {
         let socket = self.args.value("socket").map(|path| format!("--socket={path}"));
         let words: Vec<String> = words.iter().map(|&word| word.to_owned()).chain(socket).collect();
-        crm_resource::run(&words, self.around)
+        crm_resource::run(&words, self.env)
     }
 
     fn must_be_known(&self, resource: &str) -> Result<(), Failure> {
@@ -221,7 +221,7 @@ impl Secrets<'_> {
 
     /// Waits until no member has the value in a file. Those that are absent erase it when they return.
     fn await_erasure(&mut self, (r, p): (&str, &str), value: &str, was_plain: bool) -> Result<(), Failure> {
-        let source = Source::of(self.around, self.args.value("socket"));
+        let source = Source::of(self.env, self.args.value("socket"));
         let Some(live) = source.node().filter(|_| !self.alone()) else { return Ok(()) };
         let failure = |error: &dyn ToString| Failure::new(error.to_string(), FAILED);
         let cib = live.read().map_err(|error| failure(&error))?;
@@ -341,7 +341,7 @@ impl Secrets<'_> {
 
     /// The other nodes that are up. Reports those that are not.
     fn peers(&mut self) -> Result<Vec<String>, Failure> {
-        let source = Source::of(self.around, self.args.value("socket"));
+        let source = Source::of(self.env, self.args.value("socket"));
         let cib = match source.read() {
             Ok(cib) => cib,
             Err(_) if self.alone() => return Ok(Vec::new()),
@@ -434,12 +434,12 @@ mod tests {
         fs::write(at.join("cib"), CIB).unwrap();
         fs::create_dir(at.join("bin")).unwrap();
         fs::write(at.join("bin/ssh"), "").unwrap();
-        let environment = [("CIB_file", "cib".to_owned()), ("PATH", at.join("bin").display().to_string())];
-        let environment: BTreeMap<String, String> = environment.map(|(n, v)| (n.to_owned(), v)).into();
-        let around = Surroundings { environment, directory: at.to_owned(), input: None };
+        let variables = [("CIB_file", "cib".to_owned()), ("PATH", at.join("bin").display().to_string())];
+        let variables: BTreeMap<String, String> = variables.map(|(n, v)| (n.to_owned(), v)).into();
+        let env = Environment { variables, directory: at.to_owned(), input: None };
         let call = |line: &str| {
             let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
-            let finished = run(&words, &around, at.join("secrets"));
+            let finished = run(&words, &env, at.join("secrets"));
             (finished.code, finished.stdout + &finished.stderr)
         };
         let cib = || fs::read_to_string(at.join("cib")).unwrap();

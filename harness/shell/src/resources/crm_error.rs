@@ -3,7 +3,7 @@
 use super::codes::Numbers;
 use super::command_line::{Group, Tool, flag};
 use super::output::Output;
-use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
+use crate::cib_tools::tool::{Arguments, Environment, Finished};
 use std::process::ExitCode;
 
 /// The tool's options and help.
@@ -27,7 +27,7 @@ pub const TOOL: Tool = Tool {
 
 /// `crm_error`.
 pub fn crm_error(args: &[String]) -> ExitCode {
-    TOOL.run(args, &Surroundings::of_process(), tell).exit()
+    TOOL.run(args, &Environment::of_process(), tell).exit()
 }
 
 fn tell(args: &Arguments, mut output: Output) -> Finished {

@@ -2,7 +2,7 @@
 
 use super::command_line::{Group, Opt, Tool, USAGE, flag, valued};
 use super::output::Output;
-use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
+use crate::cib_tools::tool::{Arguments, Environment, Finished};
 use crate::failure::NO_SUCH;
 use crate::shadow::{self, Part, Shadow};
 use crate::source::{Source, Unavailable};
@@ -67,10 +67,10 @@ pub const TOOL: Tool = Tool {
 
 /// `crm_shadow`.
 pub fn crm_shadow(args: &[String]) -> ExitCode {
-    let around = Surroundings::of_process();
+    let env = Environment::of_process();
     let mut next = None;
-    let finished = TOOL.run(&TOOL.unabbreviated(args), &around, |args, output| {
-        let (finished, program) = Shadows { args, around: &around, output }.carry_out();
+    let finished = TOOL.run(&TOOL.unabbreviated(args), &env, |args, output| {
+        let (finished, program) = Shadows { args, env: &env, output }.carry_out();
         next = program;
         finished
     });
@@ -94,7 +94,7 @@ type Failure = (String, u8);
 
 struct Shadows<'a> {
     args: &'a Arguments,
-    around: &'a Surroundings,
+    env: &'a Environment,
     output: Output,
 }
 
@@ -158,7 +158,7 @@ impl Shadows<'_> {
 
     /// The copy that is in use.
     fn active(&self) -> Result<String, Failure> {
-        let name = self.around.variable("CIB_shadow");
+        let name = self.env.variable("CIB_shadow");
         name.map(str::to_owned).ok_or_else(|| ("No active shadow configuration defined".to_owned(), NO_SUCH))
     }
 
@@ -167,7 +167,7 @@ impl Shadows<'_> {
     }
 
     fn shadow(&self, name: &str) -> Shadow {
-        Shadow::named(self.around, name)
+        Shadow::named(self.env, name)
     }
 
     fn must_exist(&self, name: &str) -> Result<(), Failure> {
@@ -186,7 +186,7 @@ impl Shadows<'_> {
 
     /// The cluster's CIB, not a copy.
     fn behind(&self) -> Source {
-        Source::behind_shadow(self.around, self.args.value("socket"))
+        Source::behind_shadow(self.env, self.args.value("socket"))
     }
 
     fn real(&self) -> Result<Document, Failure> {
@@ -208,7 +208,7 @@ impl Shadows<'_> {
             "delete" => ("The delete command removes the specified shadow file", "shadow file"),
             _ => ("The reset command overwrites the active shadow configuration", "shadow file"),
         };
-        let other = self.around.variable("CIB_shadow").filter(|active| *active != name);
+        let other = self.env.variable("CIB_shadow").filter(|active| *active != name);
         let other = other.map(|active| {
             format!(
                 "Additionally, the supplied shadow instance ({name}) is not the same as the active one ({active}).\n"
@@ -232,7 +232,7 @@ impl Shadows<'_> {
     fn edit(&mut self) -> Result<Next, Failure> {
         let name = self.active()?;
         self.must_exist(&name)?;
-        let editor = self.around.variable("EDITOR").unwrap_or_default();
+        let editor = self.env.variable("EDITOR").unwrap_or_default();
         let mut words = editor.split_whitespace();
         let Some(program) = words.next() else {
             return Err(("No value for EDITOR defined".to_owned(), NOT_CONFIGURED));
@@ -282,8 +282,8 @@ impl Shadows<'_> {
             }
             _ => {}
         }
-        if self.around.variable("CIB_shadow") == Some(name) {
-            self.instruct(if self.around.variable("PS1") == Some(&prompt(name)) {
+        if self.env.variable("CIB_shadow") == Some(name) {
+            self.instruct(if self.env.variable("PS1") == Some(&prompt(name)) {
                 LEAVE
             } else {
                 "Remember to unset the CIB_shadow variable by entering the following into your shell:\n\
@@ -301,10 +301,10 @@ impl Shadows<'_> {
     /// Lets the user work on a copy: starts a shell for it, or explains how to use it.
     fn enter(&mut self, name: &str, why: &str) -> Option<Next> {
         let prompt = prompt(name);
-        if self.around.variable("CIB_shadow") == Some(name) && self.around.variable("PS1") == Some(&prompt) {
+        if self.env.variable("CIB_shadow") == Some(name) && self.env.variable("PS1") == Some(&prompt) {
             return None;
         }
-        let Some(shell) = self.around.variable("SHELL").filter(|_| !self.args.has("batch")) else {
+        let Some(shell) = self.env.variable("SHELL").filter(|_| !self.args.has("batch")) else {
             let how = if why.ends_with(':') { "" } else { " To begin using it, enter the following into your shell:" };
             self.instruct(&format!("{why}{how}\n\texport CIB_shadow={}", cib_core::quoting::shell(name)));
             return None;

@@ -3,7 +3,7 @@
 use super::command_line::{Group, Opt, Tool, USAGE, flag, valued};
 use super::output::Output;
 use super::state::{Reading, change, date};
-use crate::cib_tools::tool::{Arguments, Surroundings};
+use crate::cib_tools::tool::{Arguments, Environment};
 use crate::failure::{Failure, NO_SUCH, UNSAFE};
 use crate::source::Source;
 use cib_core::cib::{CallOptions, Code, Operation, Request};
@@ -74,10 +74,10 @@ pub const TOOL: Tool = Tool {
 
 /// `crm_ticket`.
 pub fn crm_ticket(args: &[String]) -> ExitCode {
-    let around = Surroundings::of_process();
-    TOOL.run(args, &around, |args, output| {
-        let source = Source::of(&around, args.value("socket"));
-        let judged = args.value("xml-file").map(|file| Source::file(&around, file));
+    let env = Environment::of_process();
+    TOOL.run(args, &env, |args, output| {
+        let source = Source::of(&env, args.value("socket"));
+        let judged = args.value("xml-file").map(|file| Source::file(&env, file));
         let mut tickets = Tickets { args, source, judged, output };
         let result = tickets.carry_out().map_err(|failure| failure.reported(&mut tickets.output));
         tickets.output.end(result)

@@ -3,7 +3,7 @@
 use super::command_line::{Group, Opt, Takes, Tool, USAGE, flag, valued};
 use super::output::Output;
 use super::state::date;
-use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
+use crate::cib_tools::tool::{Arguments, Environment, Finished};
 use crate::failure::Failure;
 use crate::source::{Source, Unavailable};
 use cib_core::xml::{Document, XmlNode};
@@ -50,11 +50,11 @@ pub const TOOL: Tool = Tool {
 
 /// `crmadmin`.
 pub fn crmadmin(args: &[String]) -> ExitCode {
-    let around = Surroundings::of_process();
-    TOOL.run(args, &around, |args, output| carry_out(args, &around, output)).exit()
+    let env = Environment::of_process();
+    TOOL.run(args, &env, |args, output| carry_out(args, &env, output)).exit()
 }
 
-fn carry_out(args: &Arguments, around: &Surroundings, mut output: Output) -> Finished {
+fn carry_out(args: &Arguments, env: &Environment, mut output: Output) -> Finished {
     if args.has("health") {
         // Pacemaker 2.1.5 knows the option, and has no more to say either.
         return output.refuse("Cluster-wide health option not supported: `crm_mon -1` shows all nodes", USAGE);
@@ -68,7 +68,7 @@ fn carry_out(args: &Arguments, around: &Surroundings, mut output: Output) -> Fin
         return output.refuse(&format!("--timeout needs a time such as 30s, not '{time}'"), USAGE);
     }
     let ms = args.value("timeout").and_then(|time| u64::try_from(cib_core::rules::parse_milliseconds(time).ok()?).ok());
-    let source = match (Source::of(around, args.value("socket")), ms) {
+    let source = match (Source::of(env, args.value("socket")), ms) {
         (Source::Node(live), Some(ms @ 1..)) => Source::Node(live.with_timeout(Duration::from_millis(ms))),
         (source, _) => source,
     };

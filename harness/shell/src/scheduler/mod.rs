@@ -5,7 +5,7 @@ pub(crate) mod preview;
 pub mod run;
 pub(crate) mod why;
 
-use crate::cib_tools::tool::{Finished, Report as Output, STATUS_API, Surroundings};
+use crate::cib_tools::tool::{Environment, Finished, Report as Output, STATUS_API};
 use crate::command_line;
 pub use crate::conformance::command as conformance;
 use crate::failure::Failure;
@@ -43,7 +43,7 @@ fn simulate(args: &[String]) -> Result<ExitCode, Failure> {
     if let Some(folder) = &arguments.profile {
         return profile(folder, arguments.repeat);
     }
-    let source = arguments.live.then(|| Source::of(&Surroundings::of_process(), found.value("socket")));
+    let source = arguments.live.then(|| Source::of(&Environment::of_process(), found.value("socket")));
     let text = match &source {
         Some(source) if arguments.in_place && source.is_live() => {
             return Err(Failure::usage(
@@ -81,7 +81,7 @@ fn print(arguments: &arguments::Arguments, args: &[String], outcome: &run::Outco
     } else {
         Finished { stdout: outcome.report.output(), stderr: errors.collect(), code: outcome.exit }
     };
-    let finished = finished.sent_to(arguments.output_to.as_deref(), "crm_simulate", &Surroundings::of_process());
+    let finished = finished.sent_to(arguments.output_to.as_deref(), "crm_simulate", &Environment::of_process());
     harness_tool::print(&finished.stdout);
     eprint!("{}", finished.stderr);
     finished.code

@@ -2,7 +2,7 @@
 //! the past.
 
 use super::run::{exit, plan};
-use crate::cib_tools::tool::Surroundings;
+use crate::cib_tools::tool::Environment;
 use crate::failure::Failure;
 use crate::source::Source;
 use cib_core::rules::DateTime;
@@ -10,7 +10,7 @@ use cib_core::xml::Document;
 use clap::Parser;
 use harness_client::clock::local_now;
 use harness_client::history::recent;
-use harness_tool::packing::Packing;
+use harness_tool::compression::Compression;
 use policy_core::display::report::printable;
 use policy_core::scheduler::model::Wants;
 use policy_core::{Options, prepare};
@@ -46,7 +46,7 @@ pub fn why(args: &[String]) -> ExitCode {
     };
     let answer = state(&arguments).and_then(|(said, cib)| {
         let is_present = arguments.at.is_none() && arguments.file.is_none();
-        let lately = match is_present.then(|| Source::of(&Surroundings::of_process(), None)) {
+        let lately = match is_present.then(|| Source::of(&Environment::of_process(), None)) {
             Some(Source::Node(live)) => recent::of_resource(&live, &cib, &arguments.resource),
             _ => String::new(),
         };
@@ -70,7 +70,7 @@ fn state(arguments: &Arguments) -> Result<(String, Document), (u8, String)> {
         Some(at) => Some(decided(&arguments.inputs, at)?),
     };
     let Some((said, file)) = file else {
-        let source = Source::of(&Surroundings::of_process(), None);
+        let source = Source::of(&Environment::of_process(), None);
         return source.read().map(|cib| (String::new(), cib)).map_err(|error| (error.code().exit(), error.to_string()));
     };
     let text = harness_tool::reading::xml(&file).map_err(|error| (exit::NOSUCH, format!("{file}: {error}")))?;
@@ -97,7 +97,7 @@ fn decided(folder: &Path, at: &str) -> Result<(String, String), (u8, String)> {
             .file_name()
             .into_string()
             .ok()
-            .filter(|name| name.starts_with("pe-") && Packing::of_file(&entry.path()).is_some())?;
+            .filter(|name| name.starts_with("pe-") && Compression::of_file(&entry.path()).is_some())?;
         let written = entry.metadata().ok()?.modified().ok()?;
         (written < end).then_some((written, name))
     });

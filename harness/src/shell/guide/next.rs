@@ -3,7 +3,7 @@
 use super::described::described;
 use crate::shell::{COMMANDS, Command, crm};
 use clap::Arg;
-use harness_shell::cib_tools::tool::Surroundings;
+use harness_shell::cib_tools::tool::Environment;
 use harness_shell::internal::source::Source;
 
 /// A possible word, with its description.
@@ -26,7 +26,7 @@ pub(super) struct Present;
 
 impl Present {
     fn read(path: &[&str], elements: &[&str], name: &str) -> Vec<String> {
-        let Ok(cib) = Source::of(&Surroundings::of_process(), None).read() else { return Vec::new() };
+        let Ok(cib) = Source::of(&Environment::of_process(), None).read() else { return Vec::new() };
         let Some(top) = cib.path(cib.root(), path) else { return Vec::new() };
         let found = cib.descendants(top).filter(|&it| elements.contains(&cib.name(it)));
         found.filter_map(|it| cib.attr(it, name)).map(str::to_owned).collect()

@@ -19,7 +19,7 @@ type Only = Option<(String, u64)>;
 impl Call<'_> {
     /// The running cluster, also if a shadow is in use. A file has none, which makes this a dry run.
     fn cluster(&self) -> Result<Option<NodeClient>, Failure> {
-        match Source::behind_shadow(self.around, self.args.value("socket")) {
+        match Source::behind_shadow(self.env, self.args.value("socket")) {
             Source::File(_) => Ok(None),
             Source::Node(node) => Ok(Some(node)),
             Source::Elsewhere => {

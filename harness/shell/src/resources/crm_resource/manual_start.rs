@@ -33,7 +33,7 @@ pub(super) struct ManualStart {
 impl ManualStart {
     /// Refuses an action that may exceed the limit, unless it is forced. `None` if it does not concern a cluster.
     pub(super) fn admit(call: &Call<'_>, name: String, action: &str) -> Result<Option<ManualStart>, Failure> {
-        let cluster = Source::behind_shadow(call.around, call.args.value("socket"));
+        let cluster = Source::behind_shadow(call.env, call.args.value("socket"));
         let Some(node) = cluster.node().filter(|_| matches!(action, "start" | "restart" | "promote")) else {
             return Ok(None);
         };

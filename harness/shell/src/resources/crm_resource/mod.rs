@@ -19,7 +19,7 @@ mod wait;
 use super::command_line::USAGE;
 use super::output::Output;
 use super::state::Reading;
-use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
+use crate::cib_tools::tool::{Arguments, Environment, Finished};
 use crate::command_line::{EarlyExit, UsageError};
 use crate::failure::{Failure, NO_SUCH};
 use crate::source::Source;
@@ -33,7 +33,7 @@ use std::process::ExitCode;
 /// A call of the tool.
 pub(super) struct Call<'a> {
     args: &'a Arguments,
-    around: &'a Surroundings,
+    env: &'a Environment,
     source: Source,
     output: Output,
     /// Parameters from `NAME=VALUE` words, which override the configuration.
@@ -53,24 +53,24 @@ pub(super) struct Subject {
 
 /// `crm_resource`.
 pub fn crm_resource(args: &[String]) -> ExitCode {
-    run(args, &Surroundings::of_process()).exit()
+    run(args, &Environment::of_process()).exit()
 }
 
 /// Runs the tool in this environment.
-pub(crate) fn run(words: &[String], around: &Surroundings) -> Finished {
-    let finished = TOOL.try_run(words, around, |args, output| {
+pub(crate) fn run(words: &[String], env: &Environment) -> Finished {
+    let finished = TOOL.try_run(words, env, |args, output| {
         if let Some(text) = options::refused(args) {
             // The form of the output is not known yet when options are read.
             return Finished { stderr: format!("crm_resource: {text}\n"), code: USAGE, ..Finished::default() };
         }
-        let mut around = around.clone();
+        let mut env = env.clone();
         if let Some(file) = args.value("xml-file") {
-            around.environment.remove("CIB_shadow");
-            around.environment.insert("CIB_file".to_owned(), file.to_owned());
+            env.variables.remove("CIB_shadow");
+            env.variables.insert("CIB_file".to_owned(), file.to_owned());
         }
-        let around = &around;
-        let source = Source::of(around, args.value("socket"));
-        let mut call = Call { args, around, source, output, overrides: Vec::new(), action: None };
+        let env = &env;
+        let source = Source::of(env, args.value("socket"));
+        let mut call = Call { args, env, source, output, overrides: Vec::new(), action: None };
         if args.has("quiet") {
             call.output.set_quiet();
         }
@@ -90,10 +90,10 @@ pub(crate) fn run(words: &[String], around: &Surroundings) -> Finished {
 /// Runs a query or an agent for `crm`, with a copy of its CIB. With `--validate`, `action` is any action of the agent.
 pub fn run_on(cib: &Document, words: &[&str], action: Option<&str>) -> Finished {
     let words: Vec<String> = words.iter().map(|&word| word.to_owned()).collect();
-    let around = &Surroundings::of_process();
-    TOOL.run(&words, around, |args, output| {
-        let source = Source::file(&Surroundings { input: Some(cib.write()), ..Surroundings::default() }, "-");
-        let mut call = Call { args, around, source, output, overrides: Vec::new(), action };
+    let env = &Environment::of_process();
+    TOOL.run(&words, env, |args, output| {
+        let source = Source::file(&Environment { input: Some(cib.write()), ..Environment::default() }, "-");
+        let mut call = Call { args, env, source, output, overrides: Vec::new(), action };
         let done = call.carry_out().map_err(|failure| failure.reported(&mut call.output));
         end(call.output, done)
     })

@@ -167,7 +167,7 @@ fn execute(call: &mut Call<'_>, command: &str, mut called: Called, level: &str) 
         timeout_ms: ms,
         parameters: Arc::new(called.parameters),
     };
-    let places = surroundings(call, level);
+    let places = agent_environment(call, level);
     let is_program = matches!(places.find(&called.agent), Found::Program(_));
     let (outcome, stdout, stderr) = match called.agent.standard {
         Standard::Ocf | Standard::Lsb => ended(&run, &places, timeout)?,
@@ -188,12 +188,12 @@ fn execute(call: &mut Call<'_>, command: &str, mut called: Called, level: &str) 
 }
 
 /// The environment of the agent: that of the user, with additions from the options [TR-10.3].
-fn surroundings(call: &Call<'_>, level: &str) -> Places {
+fn agent_environment(call: &Call<'_>, level: &str) -> Places {
     let mut places = harness_client::resource_agents::places();
     let verbose = call.args.count("verbose");
     let debug = if verbose > 0 { "1" } else { "0" };
     let form = call.args.value("output-as").unwrap_or("text");
-    places.environment.extend(call.around.environment.clone());
+    places.environment.extend(call.env.variables.clone());
     let mut add = |name: &str, value: &str| places.environment.insert(name.to_owned(), value.to_owned());
     add("PCMK_debug", debug);
     add("HA_debug", debug);

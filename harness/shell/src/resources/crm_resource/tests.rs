@@ -44,8 +44,8 @@ impl Place {
 
     fn run(&self, line: &str) -> Finished {
         let words: Vec<String> = line.split(' ').filter(|word| !word.is_empty()).map(str::to_owned).collect();
-        let environment = BTreeMap::from([("CIB_file".to_owned(), "cib".to_owned())]);
-        super::run(&words, &Surroundings { environment, directory: self.0.path().to_owned(), input: None })
+        let variables = BTreeMap::from([("CIB_file".to_owned(), "cib".to_owned())]);
+        super::run(&words, &Environment { variables, directory: self.0.path().to_owned(), input: None })
     }
 
     fn out(&self, line: &str) -> String {

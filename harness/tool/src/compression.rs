@@ -10,8 +10,7 @@ const XZ_MEMORY_KIB: u32 = 256 << 10;
 /// How a file is compressed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-#[doc(alias = "compression")]
-pub enum Packing {
+pub enum Compression {
     /// `gzip`, RFC 1952.
     Gzip,
     /// `bzip2`.
@@ -20,25 +19,25 @@ pub enum Packing {
     Xz,
 }
 
-impl Packing {
+impl Compression {
     /// Recognises compressed content by its first six bytes.
-    pub fn of_content(bytes: &[u8]) -> Option<Packing> {
+    pub fn of_content(bytes: &[u8]) -> Option<Compression> {
         match bytes {
-            [b'B', b'Z', b'h', b'1'..=b'9', ..] => Some(Packing::Bzip2),
-            [0x1F, 0x8B, 8, ..] => Some(Packing::Gzip),
-            [0xFD, b'7', b'z', b'X', b'Z', 0, ..] => Some(Packing::Xz),
+            [b'B', b'Z', b'h', b'1'..=b'9', ..] => Some(Compression::Bzip2),
+            [0x1F, 0x8B, 8, ..] => Some(Compression::Gzip),
+            [0xFD, b'7', b'z', b'X', b'Z', 0, ..] => Some(Compression::Xz),
             _ => None,
         }
     }
 
     /// How to write a file: compressed as it is, or else as the end of its name says.
-    pub fn of_file(path: &Path) -> Option<Packing> {
+    pub fn of_file(path: &Path) -> Option<Compression> {
         let mut first = [0; 6];
         let read = path.is_file() && File::open(path).and_then(|mut file| file.read_exact(&mut first)).is_ok();
-        Packing::of_content(&first).filter(|_| read).or_else(|| match path.extension()?.to_str()? {
-            "bz2" => Some(Packing::Bzip2),
-            "gz" => Some(Packing::Gzip),
-            "xz" => Some(Packing::Xz),
+        Compression::of_content(&first).filter(|_| read).or_else(|| match path.extension()?.to_str()? {
+            "bz2" => Some(Compression::Bzip2),
+            "gz" => Some(Compression::Gzip),
+            "xz" => Some(Compression::Xz),
             _ => None,
         })
     }
@@ -46,9 +45,9 @@ impl Packing {
     /// Reads the content of `packed`, which may be several compressed streams in a row.
     pub fn unpack<'a>(self, packed: impl Read + 'a) -> Box<dyn Read + 'a> {
         match self {
-            Packing::Gzip => Box::new(flate2::read::MultiGzDecoder::new(packed)),
-            Packing::Bzip2 => Box::new(bzip2::read::MultiBzDecoder::new(packed)),
-            Packing::Xz => Box::new(lzma_rust2::XzReader::new_mem_limit(packed, true, XZ_MEMORY_KIB)),
+            Compression::Gzip => Box::new(flate2::read::MultiGzDecoder::new(packed)),
+            Compression::Bzip2 => Box::new(bzip2::read::MultiBzDecoder::new(packed)),
+            Compression::Xz => Box::new(lzma_rust2::XzReader::new_mem_limit(packed, true, XZ_MEMORY_KIB)),
         }
     }
 
@@ -61,13 +60,13 @@ impl Packing {
             packer.write_all(content).map(|()| packer)
         }
         match self {
-            Packing::Gzip => {
+            Compression::Gzip => {
                 filled(flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::default()), content)?.finish()
             }
-            Packing::Bzip2 => {
+            Compression::Bzip2 => {
                 filled(bzip2::write::BzEncoder::new(Vec::new(), bzip2::Compression::best()), content)?.finish()
             }
-            Packing::Xz => {
+            Compression::Xz => {
                 filled(lzma_rust2::XzWriter::new(Vec::new(), lzma_rust2::XzOptions::with_preset(1))?, content)?.finish()
             }
         }
