@@ -162,7 +162,7 @@ pub use builder::{BuildError, Builder};
 pub use checkers::Violation;
 pub use checkers::evs;
 pub use faults::bugs::Bug;
-pub use faults::gray_failures::Ordinary;
+pub use faults::gray_failures::GrayFailures;
 pub use faults::random::Faults;
 pub use harness_node::timeline::{Kind, Line};
 pub use operator::tools;
@@ -237,8 +237,7 @@ enum Next {
 
 /// A call of an alert agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(alias = "AlertCall")]
-pub struct Told {
+pub struct AlertCall {
     /// The time of the call.
     pub time: Duration,
     /// The node that made the call.
@@ -262,7 +261,7 @@ pub struct Simulation {
     /// Connections of nodes to remote hosts.
     links: BTreeMap<(NodeIx, String), ConnectionId>,
     next_connection: ConnectionId,
-    alerts: Vec<Told>,
+    alerts: Vec<AlertCall>,
     /// The operator's copy of the CIB.
     saved_cib: Option<cib_core::xml::Document>,
     tools: tools::Tools,
@@ -315,7 +314,7 @@ impl Simulation {
     }
 
     /// Alert agents that were called so far.
-    pub fn alerts(&self) -> &[Told] {
+    pub fn alerts(&self) -> &[AlertCall] {
         &self.alerts
     }
 

@@ -24,7 +24,7 @@ pub use {simulate::Args as Simulate, sweep::Args as Sweep};
 use clap::ValueEnum;
 use harness_sim::scenario::{ScenarioError, Script};
 use harness_sim::tools::Launcher;
-use harness_sim::{Broken, BuildError, Faults, Ordinary, Outcome};
+use harness_sim::{Broken, BuildError, Faults, GrayFailures, Outcome};
 use std::process::ExitCode;
 
 /// Exit code for a wrong command line, scenario or configuration.
@@ -74,9 +74,9 @@ impl FaultMix {
     /// The script with what a seed adds to it, apart from [faults](Self::faults).
     fn script(self, script: Script, seed: u64) -> Result<Script, BuildError> {
         match self {
-            FaultMix::Ordinary => script.with_day(seed, &Ordinary::for_one()),
-            FaultMix::Brief => script.with_day(seed, &Ordinary::brief()),
-            FaultMix::All => script.with_day(seed, &Ordinary::for_all()),
+            FaultMix::Ordinary => script.with_gray_failures(seed, &GrayFailures::for_one()),
+            FaultMix::Brief => script.with_gray_failures(seed, &GrayFailures::brief()),
+            FaultMix::All => script.with_gray_failures(seed, &GrayFailures::for_all()),
             _ => Ok(script),
         }
     }

@@ -3,7 +3,7 @@
 //! These are samples: `.ci/run` sweeps more seeds of the same.
 
 use harness::sim::scenario::Script;
-use harness::sim::{Broken, Bug, Faults, Ordinary, RunOptions};
+use harness::sim::{Broken, Bug, Faults, GrayFailures, RunOptions};
 use std::path::PathBuf;
 
 fn folder() -> PathBuf {
@@ -81,7 +81,7 @@ fn loss_and_a_crash_break_nothing() {
 fn gray_failures_do_not_affect_healthy_members() {
     let script = read("ordinary-day.scenario");
     for seed in 0..2 {
-        let with_faults = script.with_day(seed, &Ordinary::for_one()).expect("a valid scenario");
+        let with_faults = script.with_gray_failures(seed, &GrayFailures::for_one()).expect("a valid scenario");
         let outcome = with_faults.run(seed, &RunOptions::default()).expect("a valid scenario");
         assert!(outcome.is_ok(), "seed {seed}: {:?}", outcome.broken);
     }

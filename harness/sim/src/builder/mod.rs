@@ -10,7 +10,7 @@ use crate::application::programs;
 use crate::application::replicated::{Command, StateMaker};
 use crate::runner::rules::{Rule, Verdict, World};
 use crate::scenario::{At, Event, NetworkSetting, Remote, Script, Step};
-use crate::{Bug, Faults, Ordinary};
+use crate::{Bug, Faults, GrayFailures};
 use agents::native::{Agent, FenceAgent};
 use bytes::Bytes;
 use cib_core::cib::Cib;
@@ -90,7 +90,7 @@ pub struct Builder {
     /// Everything that a scenario file could say too.
     pub(crate) script: Script,
     pub(crate) faults: Option<Faults>,
-    pub(crate) gray_failures: Option<Ordinary>,
+    pub(crate) gray_failures: Option<GrayFailures>,
     drift_ppm: i64,
     pub(crate) details: bool,
     marks_until: Option<Duration>,
@@ -403,7 +403,7 @@ impl Builder {
     /// Adds gray failures, drawn from the seed.
     #[must_use]
     #[doc(alias = "gray_failures")]
-    pub fn ordinary(mut self, kinds: &Ordinary) -> Self {
+    pub fn ordinary(mut self, kinds: &GrayFailures) -> Self {
         self.gray_failures = Some(kinds.clone());
         self
     }

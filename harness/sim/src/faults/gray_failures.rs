@@ -20,8 +20,7 @@ const REJOIN_TIME: Duration = Duration::from_secs(31);
 /// Gray failures: which may happen, and when. The number for each kind is its weight in the draw.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-#[doc(alias = "GrayFailures")]
-pub struct Ordinary {
+pub struct GrayFailures {
     /// When the first may happen, so that the cluster has time to start.
     pub from: Duration,
     /// When the last may begin.
@@ -41,7 +40,7 @@ pub struct Ordinary {
     /// Agents fail in `notify`.
     pub notify: u32,
     /// Guests are suspended, with their clocks.
-    pub standstill: u32,
+    pub vm_pause: u32,
     /// A guest is rolled back to a snapshot, with its memory. Drawn only where it can notice that [LK-25.2]: with
     /// `crypto_model: metronome`, and in a run without a firewall or an old list.
     pub snapshot: u32,
@@ -67,10 +66,10 @@ impl GraySchedule {
     }
 }
 
-impl Ordinary {
+impl GrayFailures {
     /// Gray failures of one member.
     pub fn for_one() -> Self {
-        Ordinary {
+        GrayFailures {
             from: Duration::from_secs(60),
             until: Duration::from_secs(240),
             pace: 1,
@@ -80,7 +79,7 @@ impl Ordinary {
             firewall: 2,
             full_disk: 2,
             notify: 2,
-            standstill: 2,
+            vm_pause: 2,
             snapshot: 2,
             to_one: true,
         }
@@ -89,12 +88,12 @@ impl Ordinary {
     /// Gray failures of any member, for runs with other faults besides. No guest is rolled back: one that is cut off
     /// does not notice.
     pub fn for_all() -> Self {
-        Ordinary { to_one: false, snapshot: 0, ..Self::for_one() }
+        GrayFailures { to_one: false, snapshot: 0, ..Self::for_one() }
     }
 
     /// Gray failures of one member within ten seconds, so that they overlap and a seed is cheap.
     pub fn brief() -> Self {
-        Ordinary { from: Duration::from_secs(25), until: Duration::from_secs(35), pace: 6, ..Self::for_one() }
+        GrayFailures { from: Duration::from_secs(25), until: Duration::from_secs(35), pace: 6, ..Self::for_one() }
     }
 
     /// When all that was drawn is over.
@@ -105,7 +104,7 @@ impl Ordinary {
     /// Removes the faults that a cluster with these `totem` keys cannot tolerate.
     pub(crate) fn within(&self, totem: &[(String, String)]) -> Self {
         let sealed = totem.iter().any(|(key, value)| key == "crypto_model" && value == "metronome");
-        Ordinary { snapshot: if sealed { self.snapshot } else { 0 }, ..self.clone() }
+        GrayFailures { snapshot: if sealed { self.snapshot } else { 0 }, ..self.clone() }
     }
 
     /// When everything is repaired.
@@ -159,7 +158,7 @@ impl Plan<'_> {
         Duration::from_millis(self.rng.random_range(from * 1000..=to * 1000)) / self.pace
     }
 
-    fn draw(&mut self, kinds: &Ordinary, at: Duration, node: String) {
+    fn draw(&mut self, kinds: &GrayFailures, at: Duration, node: String) {
         let choices = [
             (kinds.unreachable, Self::unreachable as fn(&mut Self, Duration, String)),
             (kinds.old_list, Self::old_list),
@@ -167,9 +166,9 @@ impl Plan<'_> {
             (kinds.notify, Self::notify),
             (kinds.snapshot, Self::snapshot),
             (kinds.firewall, Self::firewall),
-            (kinds.standstill, Self::standstill),
+            (kinds.vm_pause, Self::vm_pause),
         ];
-        super::weighted(&choices, &mut self.rng).copied().unwrap_or(Self::standstill)(self, at, node);
+        super::weighted(&choices, &mut self.rng).copied().unwrap_or(Self::vm_pause)(self, at, node);
     }
 
     fn unreachable(&mut self, at: Duration, node: String) {
@@ -213,7 +212,7 @@ impl Plan<'_> {
         self.step(at, Step::Revert(node, age));
     }
 
-    fn standstill(&mut self, at: Duration, node: String) {
+    fn vm_pause(&mut self, at: Duration, node: String) {
         // One guest, or all on a host that is paused.
         let all = self.rng.random_bool(0.5);
         let guests = if all { self.nodes.to_vec() } else { vec![node] };
@@ -261,8 +260,7 @@ impl Script {
     ///
     /// # Errors
     /// The configuration is wrong.
-    #[doc(alias = "with_gray_failures")]
-    pub fn with_day(&self, seed: u64, kinds: &Ordinary) -> Result<Script, BuildError> {
+    pub fn with_gray_failures(&self, seed: u64, kinds: &GrayFailures) -> Result<Script, BuildError> {
         let mut script = self.clone();
         script.add_gray_failures(seed, kinds, &Builder::cib(&self.scenario.configuration)?);
         script.scenario.settles = true;
@@ -270,7 +268,7 @@ impl Script {
         Ok(script)
     }
 
-    pub(crate) fn add_gray_failures(&mut self, seed: u64, kinds: &Ordinary, cib: &Document) {
+    pub(crate) fn add_gray_failures(&mut self, seed: u64, kinds: &GrayFailures, cib: &Document) {
         let scenario = &mut self.scenario;
         let drawn = kinds.within(&scenario.totem).gray_schedule(seed, &scenario.nodes, &checkers::primitives(cib));
         scenario.events.extend(drawn.events);
@@ -304,7 +302,7 @@ mod tests {
     #[test]
     fn gray_failures_are_deterministic_and_hit_one_member() {
         let nodes = ["a", "b", "c"].map(str::to_owned);
-        let gray_schedule = |seed| Ordinary::for_one().gray_schedule(seed, &nodes, &["r".to_owned()]);
+        let gray_schedule = |seed| GrayFailures::for_one().gray_schedule(seed, &nodes, &["r".to_owned()]);
         let mut had = BTreeSet::new();
         for seed in 0..50 {
             let GraySchedule { events, steps, spared } = gray_schedule(seed);

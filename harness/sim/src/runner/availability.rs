@@ -192,8 +192,8 @@ mod tests {
         let test = cluster(&[FENCING, "primitive db Dummy", "location only db rule -inf: #uname ne n2"]);
         let failure = failure(test.one_loss_at_a_time().back_within("db", LIMIT));
         assert!(failure.what.ends_with("was not running again within 30s"), "{failure}");
-        assert_eq!((&failure.story[0].what, failure.story.len()), (&Event::Crash("n2".into()), 4));
-        assert_eq!((failure.time - failure.story[0].time).as_secs(), 30);
+        assert_eq!((&failure.fault_schedule[0].what, failure.fault_schedule.len()), (&Event::Crash("n2".into()), 4));
+        assert_eq!((failure.time - failure.fault_schedule[0].time).as_secs(), 30);
     }
 
     #[test]

@@ -10,7 +10,7 @@ pub(crate) mod sometimes;
 
 use crate::scenario::{At, Event, at};
 use crate::search::shrink::shorten;
-use crate::{BuildError, Builder, Line, Ordinary, Simulation, checkers};
+use crate::{BuildError, Builder, GrayFailures, Line, Simulation, checkers};
 use determinism::Recording;
 use std::panic::Location;
 use std::time::Duration;
@@ -36,8 +36,7 @@ pub struct Failure {
     pub what: String,
     /// The fault schedule that leads to it, in addition to the test's own events: the shortest that was found. It is
     /// empty for the faults of a search, which are tied to points of a program instead of times.
-    #[doc(alias = "fault_schedule")]
-    pub story: Vec<At<Event>>,
+    pub fault_schedule: Vec<At<Event>>,
     /// The number of the run, from 1, if a search has found it.
     pub run: Option<usize>,
     /// How many events were drawn.
@@ -60,7 +59,7 @@ impl Failure {
             seed,
             time: broken.time,
             what: broken.what,
-            story: Vec::new(),
+            fault_schedule: Vec::new(),
             drawn: 0,
             repaired: None,
             injected: Vec::new(),
@@ -76,12 +75,24 @@ impl Failure {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Failure { seed, time, what, story, drawn, repaired, injected, run, selection, difference, moments, test } =
-            self;
+        let Failure {
+            seed,
+            time,
+            what,
+            fault_schedule,
+            drawn,
+            repaired,
+            injected,
+            run,
+            selection,
+            difference,
+            moments,
+            test,
+        } = self;
         writeln!(f, "seed {seed}, after {:.3}s: {what}", time.as_secs_f64())?;
         if *drawn > 0 {
-            writeln!(f, "\nWhat led there, shortened from {drawn} to {} events:", story.len())?;
-            story.iter().try_for_each(|event| writeln!(f, "  {}", at(event)))?;
+            writeln!(f, "\nWhat led there, shortened from {drawn} to {} events:", fault_schedule.len())?;
+            fault_schedule.iter().try_for_each(|event| writeln!(f, "  {}", at(event)))?;
             if let Some(time) = repaired {
                 writeln!(
                     f,
@@ -275,7 +286,7 @@ impl Builder {
         }
         let events = self.own_events().chain(drawn.iter().map(|event| event.time));
         let last = events.chain(self.script.steps.iter().map(|step| step.time)).max().unwrap_or_default();
-        let last = self.gray_failures.iter().map(Ordinary::end).fold(last, Duration::max);
+        let last = self.gray_failures.iter().map(GrayFailures::end).fold(last, Duration::max);
         self.script.scenario.until.unwrap_or(last + SETTLE_TIME)
     }
 
@@ -336,7 +347,7 @@ impl Builder {
         let repaired = events.extract_if(.., |event| Some(event.time) == repair).last().map(|event| event.time);
         let lines = simulation.timeline().iter().filter(|line| Some(line.time) != repair || line.kind.is_detail());
         let failure = Failure::new(seed, again.unwrap_or(broken), lines);
-        Ok(Failure { story: events, drawn: drawn.len(), repaired, difference, ..failure })
+        Ok(Failure { fault_schedule: events, drawn: drawn.len(), repaired, difference, ..failure })
     }
 }
 
@@ -420,7 +431,7 @@ mod tests {
         let Err(TestError::Failure(failure)) = test.clone().seeds(20).run() else { panic!("some node is lost") };
         let text = failure.to_string();
         assert!(failure.what.contains(concat!(file!(), ":")) && failure.what.ends_with("started 2 times"), "{text}");
-        assert!(failure.story.len() < failure.drawn && failure.story.len() <= 3, "{text}");
+        assert!(failure.fault_schedule.len() < failure.drawn && failure.fault_schedule.len() <= 3, "{text}");
         assert!(text.contains(&format!("METRONOME_SEED={} cargo test ", failure.seed)), "{text}");
         let mut again = test;
         again.seed = failure.seed;

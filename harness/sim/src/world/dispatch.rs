@@ -3,7 +3,7 @@
 use crate::world::corosync_conf::{address_of, place_of};
 use crate::world::driver::{Input, Waiting};
 use crate::world::host::Power;
-use crate::{Bug, Kind, NodeIx, SimEvent, Simulation, Told};
+use crate::{AlertCall, Bug, Kind, NodeIx, SimEvent, Simulation};
 use agents::model::Effect;
 use agents::standard::{Call, Exit, RunId, Standard};
 use bytes::Bytes;
@@ -158,7 +158,7 @@ impl Simulation {
         let name = self.hosts[at].name.clone();
         if call.agent.standard == Standard::Alert {
             let environment = (*call.parameters).clone();
-            self.alerts.push(Told { time: self.now, node: name, path: call.agent.type_name, environment });
+            self.alerts.push(AlertCall { time: self.now, node: name, path: call.agent.type_name, environment });
             return self.hosts[at].waiting.ends(self.now, call.run, Exit::code(0));
         }
         if self.hosts[at].own.has(&call) {

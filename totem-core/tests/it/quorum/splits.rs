@@ -151,46 +151,46 @@ fn run(scenario: &Scenario, seed: u64, found: &mut Found) {
     start(&mut world, &everybody);
     world.wait(Duration::from_secs(5));
     let mut winner = everybody.clone();
-    let mut story = vec![format!("{size} nodes")];
+    let mut trace = vec![format!("{size} nodes")];
     for _ in 0..rng.random_range(5..=20) {
         let running: Vec<u32> = world.cluster.rings.running.keys().copied().collect();
         let stopped: Vec<u32> = everybody.iter().copied().filter(|n| !running.contains(n)).collect();
         match rng.random_range(0..10) {
             0..=3 => {
                 let sides = sides(&mut rng, size);
-                story.push(format!("split {sides:?}"));
+                trace.push(format!("split {sides:?}"));
                 world.split(sides);
             }
             4 if !running.is_empty() => {
                 let node = running[rng.random_range(0..running.len())];
-                story.push(format!("kill {node}"));
+                trace.push(format!("kill {node}"));
                 world.kill(&[node]);
             }
             5 if !stopped.is_empty() => {
                 let node = stopped[rng.random_range(0..stopped.len())];
-                story.push(format!("start {node}"));
+                trace.push(format!("start {node}"));
                 start(&mut world, &[node]);
             }
             6 if !running.is_empty() && !arbitrated => {
                 let node = running[rng.random_range(0..running.len())];
-                story.push(format!("leave {node}"));
+                trace.push(format!("leave {node}"));
                 world.cluster.leave(&[node]);
             }
             7 if arbitrated => {
                 let reach: BTreeSet<u32> = everybody.iter().copied().filter(|_| rng.random_bool(0.6)).collect();
-                story.push(format!("arbiter reaches {reach:?}"));
+                trace.push(format!("arbiter reaches {reach:?}"));
                 world.reconnect(reach);
             }
             _ => {
                 let ms = rng.random_range(100..20_000);
-                story.push(format!("wait {ms}"));
+                trace.push(format!("wait {ms}"));
                 world.wait(Duration::from_millis(ms));
             }
         }
-        check(scenario, &mut world, &mut winner, seed, &story, found);
+        check(scenario, &mut world, &mut winner, seed, &trace, found);
         if rng.random_bool(0.7) {
             world.wait(Duration::from_secs(40));
-            check(scenario, &mut world, &mut winner, seed, &story, found);
+            check(scenario, &mut world, &mut winner, seed, &trace, found);
         }
     }
 }
@@ -200,7 +200,7 @@ fn check(
     world: &mut Arbitrated,
     winner: &mut Vec<u32>,
     seed: u64,
-    story: &[String],
+    trace: &[String],
     found: &mut Found,
 ) {
     let rings = quorate_rings(&world.cluster);
@@ -211,7 +211,7 @@ fn check(
         if race {
             found.races += 1;
         } else {
-            found.two.push((seed, format!("{rings:?} after {}", story.join(", "))));
+            found.two.push((seed, format!("{rings:?} after {}", trace.join(", "))));
         }
     }
     if let (true, Some(first)) = (scenario.fencing, rings.first()) {
@@ -227,7 +227,7 @@ fn check(
             let settled: Vec<_> = ring.iter().map(|n| &world.cluster.rings.running[n]).filter(|m| m.settled).collect();
             let totals: BTreeSet<u32> =
                 settled.iter().filter_map(|m| m.service.info(NodeId(0)).ok()).map(|info| info.total).collect();
-            assert!(totals.len() <= 1, "seed {seed}: {ring:?} count {totals:?} votes after {}", story.join(", "));
+            assert!(totals.len() <= 1, "seed {seed}: {ring:?} count {totals:?} votes after {}", trace.join(", "));
             let verdicts: BTreeSet<bool> = settled.iter().map(|m| m.service.is_quorate()).collect();
             found.disagreements += u64::from(verdicts.len() > 1);
         }

@@ -559,7 +559,7 @@ mod tests {
         test.clone().finally(|world| world.shared::<Numbers>().lock().unwrap().len() > 15).test();
 
         let Err(TestError::Failure(failure)) = test.without_state_dir().run() else { panic!("nothing was lost") };
-        assert!(failure.story.iter().all(|event| matches!(event.what, Event::Crash(_))), "{failure}");
+        assert!(failure.fault_schedule.iter().all(|event| matches!(event.what, Event::Crash(_))), "{failure}");
         let text = failure.to_string();
         assert!(text.contains("has the lease of 'billing'") && !text.contains("heal"), "{text}");
     }

@@ -2,7 +2,7 @@
 
 use super::{Cluster, Draw, LAST_FAULT, REPAIR};
 use crate::scenario::{AgentFault, Event, describe};
-use crate::{Faults, Ordinary};
+use crate::{Faults, GrayFailures};
 use rand::RngExt;
 use std::time::Duration;
 
@@ -60,9 +60,10 @@ fn leave_out<const N: usize>(draw: &mut Draw, weights: [&mut u32; N]) {
 }
 
 fn gray_failures(draw: &mut Draw, cluster: &mut Cluster) {
-    let mut kinds = Ordinary { from: Duration::from_secs(30), until: LAST_FAULT, pace: 2, ..Ordinary::for_all() };
-    let Ordinary { unreachable, old_list, firewall, full_disk, notify, standstill, .. } = &mut kinds;
-    leave_out(draw, [unreachable, old_list, firewall, full_disk, notify, standstill]);
+    let mut kinds =
+        GrayFailures { from: Duration::from_secs(30), until: LAST_FAULT, pace: 2, ..GrayFailures::for_all() };
+    let GrayFailures { unreachable, old_list, firewall, full_disk, notify, vm_pause, .. } = &mut kinds;
+    leave_out(draw, [unreachable, old_list, firewall, full_disk, notify, vm_pause]);
     let gray_schedule = kinds.gray_schedule(draw.0.random(), &cluster.members, &cluster.primitives);
     cluster.events.extend(gray_schedule.steps.iter().map(|step| (step.time, step.what.to_string())));
     for event in &gray_schedule.events {
