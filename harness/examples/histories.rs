@@ -104,7 +104,7 @@ impl Client<'_> {
         let holds = format!("holds {}", lock.token().as_i64());
         sleep(ROUND / 4).await;
         // Check the lock with the other members, and by the local clock.
-        let check = self.fleet.request(Request::current().under(&self.object, lock.token()));
+        let check = self.fleet.request(Request::read_barrier().under(&self.object, lock.token()));
         self.change(&holds, async { check.await.done() }).await;
         self.call(&holds, async { lock.is_mine().then(|| "ok".to_owned()) }).await;
     }

@@ -31,7 +31,8 @@
 //! | CKPT | CheckpointOpen, SectionCreate | [`Batch::if_absent`], [`Batch::put`]: nothing is opened |
 //! | | SectionOverwrite, CheckpointWrite | [`Batch::put`], [`Batch::if_version`]; several keys together |
 //! | | SectionDelete, SectionExpirationTimeSet | [`Batch::delete`], [`Batch::for_time`], [`Batch::with_session`] |
-//! | | CheckpointRead, SectionIterationInitialize | [`Services::get`], [`Services::entries`], [`Request::current`] |
+//! | | CheckpointRead | [`Services::get`], [`Request::read_barrier`] |
+//! | | SectionIterationInitialize | [`Services::entries`], [`Request::read_barrier`] |
 //! | | CheckpointSynchronize, ActiveReplicaSet | not needed: all copies are alike |
 //! | EVT | ChannelOpen, EventSubscribe | [`Services::subscribe`], by the beginning of a topic |
 //! | | EventPublish | [`Request::publish`] |

@@ -37,8 +37,7 @@ impl From<Operation> for Request {
 
 impl Request {
     /// A read barrier: after its answer, local reads include every change that was done before the request.
-    #[doc(alias = "read_barrier")]
-    pub fn current() -> Self {
+    pub fn read_barrier() -> Self {
         Operation::Nothing.into()
     }
 
@@ -185,7 +184,7 @@ impl Request {
         Self { frees_space: true, ..self }
     }
 
-    /// Whether it is a [read barrier](Self::current) without a condition.
+    /// Whether it is a [read barrier](Self::read_barrier) without a condition.
     pub(super) fn is_barrier(&self) -> bool {
         matches!(self.what, What::Operation(Operation::Nothing)) && self.guard.is_none()
     }

@@ -359,7 +359,7 @@ impl Services {
             _ if !self.config.durable => return Err(VoterFault::NoStorage.into()),
             Preparation::Nothing => {
                 self.requests.pending[place].preparation = Preparation::Barrier;
-                self.requests.insert_quietly(place, Request::current(), since);
+                self.requests.insert_quietly(place, Request::read_barrier(), since);
             }
             Preparation::Barrier => {
                 self.requests.pending[place].preparation = Preparation::Announcement;

@@ -29,8 +29,8 @@ impl Services {
     }
 
     /// Whether this member's copy belongs to a primary view now. What is read here may still be older than what others
-    /// have read, by as long as a message takes; after an answer to [`Request::current`](super::Request::current) it is
-    /// not.
+    /// have read, by as long as a message takes; after an answer to a
+    /// [read barrier](super::Request::read_barrier) it is not.
     pub fn is_primary(&self) -> bool {
         self.is_open()
     }

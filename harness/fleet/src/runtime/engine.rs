@@ -360,7 +360,7 @@ impl Core {
 
     pub(crate) fn request_at(&mut self, now: Duration, request: Request, caller: Caller) {
         if let Some(upstream) = &self.upstream
-            && request == Request::current()
+            && request == Request::read_barrier()
         {
             return drop(upstream.send(caller));
         }

@@ -284,7 +284,7 @@ impl Fleet {
     #[track_caller]
     pub fn current(&self) -> impl Future<Output = Result<(), Refusal>> {
         trace::query("current", async move {
-            match self.request(Request::current()).await {
+            match self.request(Request::read_barrier()).await {
                 Outcome::Done { .. } => Ok(()),
                 Outcome::Refused(refusal) => Err(refusal),
                 // A barrier changes nothing, so an unknown outcome is just a timeout.

@@ -105,6 +105,6 @@ async fn follow(
 
 async fn is_current(mailbox: &Mailbox) -> bool {
     let (answer, answered) = oneshot::channel();
-    mailbox.submit(move |core| core.request(Request::current(), answer));
+    mailbox.submit(move |core| core.request(Request::read_barrier(), answer));
     matches!(answered.await, Ok(Outcome::Done { .. }))
 }

@@ -225,7 +225,7 @@ impl<S: StateMachine> Ensemble<S> {
     /// A read barrier: when it ends, [`state`](Self::state) has every command that had ended anywhere before this call.
     #[doc(alias("linearizable", "read_index"))]
     pub fn current(&mut self, now: Duration) -> RequestId {
-        self.ask(now, Asked::Other, Ok(Request::current()))
+        self.ask(now, Asked::Other, Ok(Request::read_barrier()))
     }
 
     /// Asks for the lock with this name. The request ends when it is granted, however long that takes. From then on,

@@ -135,7 +135,7 @@ fn many_and_long_changes_need_no_token() {
     world.net.profile.loss = 10;
     for i in 0..3 {
         world.request(i, Request::write(Batch::new().put(format!("long{i}"), vec![i as u8; 1_000_000])));
-        (0..1500).for_each(|_| _ = world.request(i, Request::current()));
+        (0..1500).for_each(|_| _ = world.request(i, Request::read_barrier()));
     }
     world.run(ms(3000));
     assert_eq!((world.checker.answered, world.fast_path()["given up"]), ([4503, 0, 0], 0));

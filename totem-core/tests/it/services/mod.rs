@@ -90,7 +90,7 @@ fn two_hold(drift: i64, adjust: impl Fn(&Timers) -> Timing) -> bool {
     world.checker.asked_lock(1, second, 0, false);
     // the token hurries, so that nothing but the clocks decides
     for _ in 0..100 {
-        world.request(2, Request::current());
+        world.request(2, Request::read_barrier());
         world.run(ms(5));
     }
     world.net.partition(|i| i == 0);
@@ -204,7 +204,7 @@ fn a_holder_that_was_stopped_does_not_go_on() {
         world.checker.asked_lock(0, first, 0, false);
         world.checker.asked_lock(1, second, 0, false);
         world.run(Duration::from_micros(phase * 700));
-        world.request(2, Request::current());
+        world.request(2, Request::read_barrier());
         world.run(Duration::from_micros(phase * 300));
         world.pause(0, ms(60_000), stale);
         until_held(&mut world, 1, second);

@@ -362,7 +362,7 @@ fn current_reads_never_fill_the_volumes_of_one_or_two_voters() {
         world.with(0, |services| services.register("text", Text(Vec::new()))).unwrap();
         while has_state && is_done(&mut world, Request::command("text", vec![1; VALUE / 10])) {}
         assert!(!(0..100).all(|key| put(&mut world, key, VALUE / 10)));
-        assert!((0..300).all(|_| is_done(&mut world, Request::current())));
+        assert!((0..300).all(|_| is_done(&mut world, Request::read_barrier())));
     }
 }
 
@@ -377,7 +377,7 @@ fn shrunken(nodes: usize) -> World {
 #[test]
 fn current_reads_do_not_fill_the_shrunken_volume_of_a_single_voter() {
     let mut world = shrunken(1);
-    assert!((0..300).all(|_| is_done(&mut world, Request::current())));
+    assert!((0..300).all(|_| is_done(&mut world, Request::read_barrier())));
     assert!(delete(&mut world, 0));
 }
 
@@ -387,7 +387,7 @@ fn such_a_read_waits_for_earlier_writes() {
     world.machines[0].disk.hangs_until = world.net.now + ms(1000);
     let before = world.checker.answered[0];
     world.request(0, Request::write(Batch::new().delete("1")));
-    world.request(0, Request::current());
+    world.request(0, Request::read_barrier());
     world.run(ms(900));
     assert_eq!(world.checker.answered[0], before);
     world.run(ms(1000));
@@ -415,7 +415,7 @@ fn a_single_voter_whose_log_has_filled_its_volume_reports_that_and_continues_on_
 #[test]
 fn two_voters_without_space_for_a_second_copy_take_turns_to_overwrite() {
     let mut world = shrunken(2);
-    assert!((0..300).all(|_| is_done(&mut world, Request::current()) && put(&mut world, 0, VALUE / 10)));
+    assert!((0..300).all(|_| is_done(&mut world, Request::read_barrier()) && put(&mut world, 0, VALUE / 10)));
     assert!(world.machines.iter().all(|machine| machine.disk.overwrites > 0));
 }
 
@@ -432,7 +432,7 @@ fn two_voters_lose_nothing_in_a_power_failure_during_an_overwrite() {
                 break;
             }
             if step % 20 == 0 {
-                world.request(0, Request::current());
+                world.request(0, Request::read_barrier());
             }
             world.run(ms(1));
         }
@@ -452,7 +452,7 @@ fn overwriting() -> World {
             break;
         }
         if step % 20 == 0 {
-            world.request(0, Request::current());
+            world.request(0, Request::read_barrier());
         }
         world.run(ms(1));
     }
