@@ -89,10 +89,12 @@ fn needs(m: &Model) -> Vec<(ResourceIx, ResourceIx)> {
     all.filter(|&(first, then)| !m.is_ancestor(first, then) && !m.is_ancestor(then, first)).collect()
 }
 
-/// The service whose stop or demotion never begins.
-fn stuck(m: &Model, violation: &str) -> Option<String> {
-    let key = parse_key(violation.strip_prefix("finish: ")?.split(' ').next()?)?;
-    matches!(key.task, "stop" | "demote").then_some(())?;
+/// The service whose stop or demotion never begins in the last plan, or whose operation may not reach its node.
+fn stuck(m: &Model, violation: &str, scope: Scope) -> Option<String> {
+    let (rule, rest) = violation.split_once(": ")?;
+    let key = parse_key(rest.split(' ').next()?)?;
+    let is_stuck = rule == "finish" && scope == Scope::Complete && matches!(key.task, "stop" | "demote");
+    (is_stuck || rule == "route").then_some(())?;
     primitives(m).find(|&r| base_name(m.id(r)) == base_name(key.resource)).map(|r| service(m, r))
 }
 
@@ -128,8 +130,7 @@ impl Excuses {
                 let subjects = subjects(cluster, &plan.0, &violation);
                 is_misplaced |= !subjects.is_empty() && (scope == Scope::Complete || violation.starts_with("limit:"));
                 broken.extend(subjects);
-                // A later plan may get further.
-                unfinished.extend(stuck(&plan.0, &violation).filter(|_| scope == Scope::Complete));
+                unfinished.extend(stuck(&plan.0, &violation, scope));
             }
             plan
         };
