@@ -182,10 +182,7 @@ impl Sequence {
     fn replace_member(&mut self) {
         self.undo_all();
         let member = self.member();
-        // If the deletion is refused, only a confirmation can stand for the fencing once the name has a new id.
-        let removal =
-            [("stop", 30), ("crash", 1), ("remove", 2), ("crm node delete", 9), ("stonith_admin --confirm", 1)];
-        for (verb, seconds) in removal.into_iter().chain([("add", 25)]) {
+        for (verb, seconds) in [("stop", 30), ("crash", 1), ("remove", 2), ("crm node delete", 10), ("add", 25)] {
             // One of two members is replaced without shrinking the cluster, whose quorum options need both.
             if verb != "remove" || self.cluster.members.len() > 2 {
                 self.give(&format!("{verb} {member}"));
