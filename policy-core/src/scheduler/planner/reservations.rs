@@ -4,7 +4,7 @@ use super::presence::{Level, presences, primitives};
 use super::revisions::{Revision, Revisions};
 use super::withhold::uses_capacity;
 use crate::scheduler::model::{Model, ResourceIx};
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, BinaryHeap};
 
 fn goes_down(m: &Model, r: ResourceIx, level: Level) -> bool {
     presences(m, r, level).iter().any(|it| it.end.is_some() && !it.migrates)
@@ -42,18 +42,16 @@ pub(super) fn candidates(m: &Model) -> impl Iterator<Item = Revisions> + use<> {
     [moved_for_balance(m), evicted_in_vain(m)].into_iter().filter(|it| !it.is_empty()).map(reserve)
 }
 
-/// Whether a plan runs more than another for the same input, at the cost of lower priorities at most. Or else whether it
-/// takes down less, and gives each resource as good a node and role.
+/// Whether a plan runs more than another for the same input, by priority. Or else whether it takes down less, and gives
+/// each resource as good a node and role.
 pub(super) fn is_better(m: &Model, other: &Model) -> bool {
     let roles = || primitives(m).flat_map(|r| Level::ALL.map(|level| (r, level)));
     let score = |m: &Model, r: ResourceIx, level| {
         m[r].assigned.filter(|_| presences(m, r, level).iter().any(|it| it.after())).map(|it| it.entry.score)
     };
     let is_spared = |m, other, (r, level)| !goes_down(m, r, level) && goes_down(other, r, level);
-    let gain = |m, other| {
-        let gained = roles().filter(|&(r, level)| score(m, r, level).is_some() && score(other, r, level).is_none());
-        gained.map(|it| m[it.0].priority).max()
-    };
+    let running = |m| Vec::from_iter(roles().filter(|it| score(m, it.0, it.1).is_some()).map(|it| m[it.0].priority));
+    let [own, others] = [m, other].map(|m| BinaryHeap::from(running(m)).into_sorted_vec());
     let is_as_good = |it @ (r, level)| score(m, r, level) >= score(other, r, level) && !is_spared(other, m, it);
-    gain(m, other) > gain(other, m) || (roles().any(|it| is_spared(m, other, it)) && roles().all(is_as_good))
+    own.iter().rev().gt(others.iter().rev()) || (roles().any(|it| is_spared(m, other, it)) && roles().all(is_as_good))
 }
